@@ -57,7 +57,8 @@ export async function cleanUpHost(
       log.warn({ error: messageOf(error) }, `${what} could not be removed`);
     }
   };
-  // First: a frozen container cannot stop, and an inverse may need the network.
+  // End faults first: a frozen container cannot stop, and the command that undoes a fault may need
+  // the network.
   await attempt('the faults of chaos experiments', async () =>
     (await import('./end-faults.ts')).removeFaults(),
   );
@@ -66,14 +67,16 @@ export async function cleanUpHost(
     await new GuardFiles(dataDir).uninstall();
   });
   const runtime = createDockerRuntime({ socketPath: dockerSocket });
-  // Their removal reports a failure. One that waits for a stalled volume ends only with that.
+  // Errors are ignored here, because the removal of the containers below reports a failure. A
+  // container that is blocked on a stalled volume exits only once that volume is stopped.
   await stopContainers(runtime, nodeName).catch(() => {});
   await attempt('the mounts of volumes', async () =>
     (await import('./stop-volumes.ts')).stopVolumes(dataPaths(dataDir).volumes),
   );
   await attempt('the containers', async () => {
     await removeContainers(runtime, nodeName);
-    // Only after success: a container that is left must still be killed when its lease expires.
+    // Stop the watchdogs only after the removal succeeded: a container that is left must still be
+    // killed when its lease expires.
     const watchdogs = new ProcessWatchdogs({ root: dataPaths(dataDir).pods, cgroupRoot });
     await watchdogs.stopAll();
   });
@@ -94,7 +97,7 @@ export async function cleanUpHost(
   if (!keepLogs)
     await attempt('the kept logs', () => removeKeptLogs(keptLogsLink(dataPaths(dataDir).pods)));
   await attempt('the control groups of pods', async () => {
-    // Without Docker its cgroup driver is unknown.
+    // If Docker does not answer, its cgroup driver is unknown, so clean up for both drivers.
     const info = await runtime.info(deadline()).catch(() => undefined);
     for (const driver of info ? [info.groupDriver] : (['cgroupfs', 'systemd'] as const)) {
       await removeControlGroups(cgroupRoot, driver);
@@ -117,7 +120,7 @@ export async function cleanUpHost(
   await attempt('routes and tunnel', () => removeNetwork());
   await attempt('the rule for the route to Services', removeServiceRoutes);
   const nftables = openNftables();
-  // Before the rules that protect 127.0.0.1 are removed.
+  // Stop routing 127.0.0.1 before the rules that protect that address are removed.
   await attempt('the way out of 127.0.0.1', () => routeLocalhost(false));
   await attempt('the service rules', () => removeProxyRules(nftables, log));
   await attempt('the settings of kernel and NetworkManager', () => undoHostChanges(dataDir));
@@ -140,7 +143,7 @@ async function removeServiceGroups(): Promise<void> {
   }
 }
 
-/** Not the sandboxes, which hold their namespaces. */
+/** Stops the pods' containers, but not the sandbox containers, which hold the pods' namespaces. */
 async function stopContainers(runtime: ContainerRuntime, nodeName: string): Promise<void> {
   const all = await runtime.list(nodeFilter(nodeName), deadline());
   const isSandbox = ({ labels }: (typeof all)[number]) => ownedBy(labels)?.container === undefined;

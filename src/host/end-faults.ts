@@ -1,4 +1,7 @@
-/** Ends the leases of faults on this machine. It needs neither Skein's process nor a quorum. */
+/**
+ * Ends the faults that chaos experiments have injected on this machine, by ending their leases.
+ * This needs neither a running node nor a quorum.
+ */
 
 import { rmdir, writeFile } from 'node:fs/promises';
 import { type Lease, openLeases } from '../faults/lease.ts';
@@ -7,12 +10,12 @@ import { LEASE_DIRECTORY } from '../faults/types.ts';
 import { SkeinError } from '../lib/errors.ts';
 
 /**
- * Ends and deletes all leases, but does not start a Skein that one has killed. Rejects with
- * command-failed, and keeps those whose inverses fail.
+ * Ends and deletes all fault leases. If a fault has killed Skein, Skein is not started again. A
+ * lease whose changes cannot be undone is kept, and the call then rejects with command-failed.
  */
 export async function removeFaults(runDirectory = LEASE_DIRECTORY): Promise<void> {
   const remove = async (lease: Lease) => {
-    // A lease that is undone has no directory any more.
+    // The write may fail: a lease that is already undone has no directory any more.
     await writeFile(resetFileOf(lease), '').catch(() => {});
     const failures = await stopLease(lease);
     if (failures.length === 0) await lease.remove();

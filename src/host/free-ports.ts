@@ -19,7 +19,7 @@ export async function checkPorts(config: NodeConfig): Promise<void> {
   for (const key of PORT_KEYS) await checkPort(config, key);
 }
 
-/** The messages of `checkPorts`, for all ports. */
+/** Returns the messages of `checkPorts` for all ports, instead of rejecting at the first. */
 export async function portProblems(config: NodeConfig): Promise<string[]> {
   const checks = PORT_KEYS.map((key) => checkPort(config, key).then(() => [], messageOf));
   return [...new Set((await Promise.all(checks)).flat())];

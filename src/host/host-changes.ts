@@ -1,6 +1,6 @@
 /**
- * The record of a node's changes to its host, written before it makes them. `skein reset` and
- * `skein uninstall` undo them by it, without being given the flags of the start.
+ * Records a node's changes to its host before they are made. `skein reset` and `skein uninstall`
+ * undo the changes from this record, so they do not need the flags that the node was started with.
  */
 
 import { existsSync } from 'node:fs';
@@ -21,17 +21,20 @@ import {
 } from './network-manager.ts';
 
 type HostChanges = {
-  /** Of the last start. */
+  /** The settings of the last start that the cleanup needs. */
   readonly settings?: Pick<NodeConfig, 'dockerSocket' | 'cgroupRoot' | 'cniBinDirs' | 'kubeletDir'>;
   /** The values from before the node changed them. */
   readonly sysctls?: Sysctls;
   /** Those of SHARED_DIRECTORIES that did not exist before the first start. */
   readonly directories?: readonly string[];
-  /** The drop-in that the node writes for NetworkManager. */
+  /** The path of the drop-in file that the node writes for NetworkManager. */
   readonly networkManager?: string;
 };
 
-/** Created on demand, but other programs may use them too. Children before their parents. */
+/**
+ * Directories that are created on demand, and that other programs may use too. A subdirectory must
+ * be listed before its parent.
+ */
 const SHARED_DIRECTORIES = [
   '/var/log/containers',
   '/var/log/pods',
@@ -39,7 +42,10 @@ const SHARED_DIRECTORIES = [
   '/run/wireguard',
 ];
 
-/** Completes the record at a start, and tells NetworkManager of the links that follow. */
+/**
+ * Updates the record when the node starts, and tells NetworkManager to ignore the links that the
+ * node is about to create.
+ */
 export async function recordHostChanges(config: NodeConfig, cluster: CidrSettings): Promise<void> {
   const { dataDir, dockerSocket, cgroupRoot, cniBinDirs, kubeletDir } = config;
   const known = await readHostChanges(dataDir);
@@ -53,11 +59,15 @@ export async function recordHostChanges(config: NodeConfig, cluster: CidrSetting
   };
   if (!isDeepStrictEqual(changes, known))
     await writePrivateFile(dataPaths(dataDir).hostChanges, JSON.stringify(changes));
-  // The node repairs its links in any case, and `skein doctor` tells of those that are managed.
+  // A failure is ignored: the node repairs its links in any case, and `skein doctor` reports the
+  // links that NetworkManager manages.
   if (networkManager) await excludeLinks().catch(() => {});
 }
 
-/** The settings, with the recorded ones of the last start in place of those that are not given. */
+/**
+ * Returns `config`, in which each setting that is not in `given` has its recorded value from the
+ * last start, if there is one.
+ */
 export async function withRecordedSettings(
   config: NodeConfig,
   given: ReadonlySet<string> = new Set(),
@@ -66,7 +76,10 @@ export async function withRecordedSettings(
   return { ...config, ...Object.fromEntries(recorded.filter(([key]) => !given.has(key))) };
 }
 
-/** Restores the sysctls, and removes the drop-in, and those of the node's directories that are empty. */
+/**
+ * Restores the sysctls, and removes NetworkManager's drop-in. Also removes the shared directories
+ * that did not exist before the first start, if they are empty.
+ */
 export async function undoHostChanges(dataDir: string): Promise<void> {
   const { sysctls = {}, directories = [], networkManager } = await readHostChanges(dataDir);
   if (networkManager) await removeExclusion();
@@ -75,7 +88,7 @@ export async function undoHostChanges(dataDir: string): Promise<void> {
   await restoreSysctls(sysctls, kinds);
 }
 
-/** Release 0.2.0 wrote no record. */
+/** Returns an empty record if none can be read. Release 0.2.0 wrote no record. */
 function readHostChanges(dataDir: string): Promise<HostChanges> {
   return readFile(dataPaths(dataDir).hostChanges, 'utf8')
     .then(JSON.parse)

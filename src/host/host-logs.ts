@@ -17,7 +17,8 @@ const PART_BYTES = 256 * 1024;
 export async function readHostLog(root: string, path: string, offset: number): Promise<LogPart> {
   try {
     const base = await realpath(root);
-    // Containers with write access there could otherwise link to any file of the machine.
+    // Resolve links and check the result. A container with write access to the log directory could
+    // otherwise link to any file of the machine.
     const real = await realpath(join(base, path));
     const below = relative(base, real);
     if (below === '..' || below.startsWith('../')) return { kind: 'absent' };

@@ -14,45 +14,55 @@ import { residentMib } from './release-memory.ts';
 export type IdleMemoryComponents = {
   readonly clock: Clock;
   readonly log: Logger;
-  /** Absent on a worker and a witness, like `consensus`. */
+  /** Absent on a worker and on a witness, as is `consensus`. */
   readonly store?: {
-    /** Drops expired events. */
+    /** Drops expired events from the watch window. */
     dropOld(): void;
     usage(): Pick<StoreUsage, 'bytes' | 'historyBytes'>;
   };
   readonly consensus?: Pick<Consensus, 'status' | 'oldestStored' | 'discardOld'>;
   /** Collects the garbage of both threads. */
   readonly releaseHeaps: () => Promise<void>;
-  /** Once the cluster has been a fleet's hub, the node also releases after bursts. */
+  /** True once the cluster has been a fleet's hub. The node then also releases after bursts. */
   readonly isHub: () => boolean;
 };
 
-/** One measurement: the event loop's utilization since the last, 0 to 1, and resident memory. */
+/** One sample: the event loop's utilization since the last sample (0 to 1), and resident memory. */
 export type Usage = { readonly utilization: number; readonly residentMib: number };
 
 const SAMPLE_MS = 30_000;
 const IDLE_UTILIZATION = 0.1;
-/** By then the events of the busy time have expired, if the window has its default age. */
+/**
+ * The number of idle samples in a row (11 minutes) before a release. By then the watch events of
+ * the busy time have expired, if the watch window has its default length.
+ */
 const IDLE_SAMPLES = 22;
-/** Less growth since the last release is not worth another. */
+/** The growth since the last release below which another release is not worthwhile. */
 const GROWTH_MIB = 8;
-/** The store and its window must have shrunk by this share of the process to be worth a release. */
+/**
+ * To trigger a release, the store and its watch window must have shrunk by this fraction of the
+ * process's resident memory.
+ */
 const SHRINKAGE = 0.02;
-/** A shorter log is not worth a snapshot. */
+/** A Raft log with fewer entries is not worth compacting with a snapshot. */
 const LOG_ENTRIES_MIN = 5000;
-/** The first release waits until the event loop is used less than this for QUIET_MS. */
+/** The first release waits until the event loop's utilization is below this for QUIET_MS. */
 const QUIET_UTILIZATION = 0.25;
 const QUIET_MS = 1000;
 /**
- * V8 drops the code of a function that has not run for six collections, so in a second release. That
- * waits until the node has been idle for this time: a pause between two bursts is not enough.
+ * V8 drops a function's bytecode only after the function has not run for six collections, so that
+ * takes a second release. The second release waits until the node has been idle for this long: a
+ * pause between two bursts is not enough.
  */
 const SECOND_RELEASE_MS = 32_000;
 /** In a larger process the garbage of the start is not worth a collection. */
 const START_RELEASE_MIB_MAX = 300;
 /** A burst has ended when the event loop has been idle for this time. */
 const BURST_END_MS = 15_000;
-/** A factor, since a collection costs more in a larger process. */
+/**
+ * After a burst, memory must have grown by this factor to be released. It is a factor and not a
+ * fixed amount, since a collection costs more in a larger process.
+ */
 const BURST_GROWTH = 1.25;
 
 /**
@@ -64,14 +74,20 @@ const BURST_GROWTH = 1.25;
  * 3. The node is no larger than after its release, and allocates too little for V8 to collect.
  */
 export class IdleDetector {
-  /** The least memory since the last release. Zero at first: a start replays the log. */
+  /**
+   * The lowest resident memory since the last release. It starts at zero so that the start counts
+   * as growth, since a start replays the Raft log.
+   */
   #lowestMib = 0;
   #idleSamples = 0;
   #storedMib = 0;
-  /** The most since the last release. */
+  /** The largest size of the store since the last release. */
   #storedMibMax = 0;
 
-  /** @param storedMib the size of the store with its window. */
+  /**
+   * Takes one sample, and returns whether to release memory now.
+   * @param storedMib the size of the store including its watch window.
+   */
   isDue({ utilization, residentMib }: Usage, storedMib = 0): boolean {
     const isShrinking = storedMib < this.#storedMib;
     this.#storedMib = storedMib;
@@ -173,7 +189,7 @@ async function release({ consensus, releaseHeaps }: IdleMemoryComponents): Promi
     if (applied - entry >= LOG_ENTRIES_MIN) await consensus.discardOld(applied);
   }
   await releaseHeaps();
-  // For the code that only the busy time has run.
+  // Release a second time, so that V8 also drops the code that only ran during the busy time.
   await releaseHeaps();
 }
 

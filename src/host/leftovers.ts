@@ -15,11 +15,11 @@ type Settings = Pick<
 >;
 
 type Row = {
-  /** The first that `holds` is reported. */
+  /** Candidate paths. Only the first for which `holds` is true is reported. */
   readonly paths: readonly string[];
-  /** Default: it exists. */
+  /** Whether the path is a leftover. Default: whether it exists. */
   readonly holds?: (path: string) => Promise<boolean>;
-  /** Continues the path. */
+  /** The rest of the message, which begins with the path. */
   readonly what: string;
   readonly remedy: string;
 };

@@ -8,15 +8,19 @@ import { dirname, matchesGlob } from 'node:path';
 import { runCommand } from '../lib/linux/command.ts';
 import { maybeFindProgram } from '../lib/linux/find-program.ts';
 
-/** Like the links, it ends with the boot. */
+/** The drop-in is in /run, so it disappears at a reboot, as the links do. */
 export const NETWORK_MANAGER_DROP_IN = '/run/NetworkManager/conf.d/90-skein.conf';
 
-/** The tunnels, the host's ends of pods (Docker's have a character less), and experiments' detours. */
+/**
+ * The node's links: tunnels, the host ends of pods' veth pairs (Docker's names are one character
+ * shorter and do not match), and the devices of chaos experiments.
+ */
 const LINKS = ['skein*', 'veth????????', 'chaos??????????'];
 
 /**
- * Not `unmanaged-devices`: any file in /etc that sets it would replace ours, and a reload would take
- * down the links of running pods. This applies to the links that appear later.
+ * Uses a device section rather than `unmanaged-devices`. Any file in /etc that sets
+ * `unmanaged-devices` would override our value, and reloading it would take down the links of
+ * running pods. A device section applies only to links that appear later.
  */
 const TEXT = `# Skein configures these links itself.
 [device-skein]
@@ -26,7 +30,7 @@ managed=0
 
 const DEADLINE_MS = 10_000;
 
-/** True if it is installed; it may start after the node. */
+/** True if NetworkManager is installed. It need not be running, as it may start after the node. */
 export const hasNetworkManager = (): boolean => maybeFindProgram('NetworkManager') !== undefined;
 
 /** Writes the drop-in, and makes a running NetworkManager read it. Rejects if it cannot be written. */
@@ -43,7 +47,7 @@ export async function removeExclusion(): Promise<void> {
   await reload();
 }
 
-/** Those of the node's links that NetworkManager configures; none while it does not run. */
+/** Returns the node's links that NetworkManager configures; none if it is not running. */
 export async function managedLinks(): Promise<string[]> {
   if ((await nmcli('--fields', 'RUNNING', 'general').catch(() => '')).trim() !== 'running')
     return [];
@@ -55,7 +59,10 @@ export async function managedLinks(): Promise<string[]> {
   });
 }
 
-/** It fails while NetworkManager does not run, which then reads the file at its start. */
+/**
+ * Makes NetworkManager reread its configuration. The command fails if NetworkManager is not
+ * running. That is harmless, since it reads the file when it starts.
+ */
 async function reload(): Promise<void> {
   await nmcli('general', 'reload', 'conf').catch(() => {});
 }

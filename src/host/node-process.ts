@@ -8,9 +8,12 @@ import { shareLock } from '../lib/linux/file-lock.ts';
 
 /** The node's systemd unit. */
 export const UNIT = 'skein.service';
-/** The place for the output of `skein service`; a package's unit is elsewhere. */
+/** Where the unit that `skein service` prints is installed. A package's unit is elsewhere. */
 const OWN_UNIT_FILE = `/etc/systemd/system/${UNIT}`;
-/** A drop-in for the units of all Docker containers; the path is below a directory of units. */
+/**
+ * A drop-in for the scope units of all Docker containers. `path` is relative to a systemd unit
+ * directory.
+ */
 export const SCOPE_DROP_IN = {
   path: 'docker-.scope.d/skein.conf',
   text: `# At a shutdown, Skein stops its pods before systemd stops their containers.
@@ -25,11 +28,15 @@ const EXIT_POLL_MS = 50;
 /** True if systemd is this machine's init (sd_booted(3)). */
 export const hasSystemd = (): boolean => existsSync('/run/systemd/system');
 
-/** The id of the process that runs a node in the data directory, if this pid namespace has it. */
+/**
+ * Returns the pid of the node that runs in the data directory. Undefined if none runs, or if it is
+ * not in this pid namespace.
+ */
 export async function nodeProcess(dataDir: string): Promise<number | undefined> {
   const outcome = await shareLock(`${dataDir}/lock`);
   if (outcome.kind === 'locked') return void (await outcome.lock.release());
-  // The id may be of another pid namespace, and name an unrelated process here.
+  // The lock holder's pid may belong to another pid namespace, and so name an unrelated process
+  // here. Check that the process really has the lock file open.
   const lock = await stat(`${dataDir}/lock`);
   const descriptors = `/proc/${outcome.holder}/fd`;
   for (const name of await readdir(descriptors).catch(() => [])) {

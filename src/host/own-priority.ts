@@ -17,7 +17,7 @@ import type { Logger } from '../lib/logger.ts';
 import { exists } from '../lib/missing-files.ts';
 import { UNIT } from './node-process.ts';
 
-/** As a kubelet's: only processes that must never be killed come later. */
+/** The kubelet's value. Only processes that are exempt from the OOM killer rank lower. */
 export const OOM_SCORE_ADJUST = -999;
 /** Ten times the default weight of a cgroup, for CPU and I/O, in units of cgroup v2. */
 export const GROUP_WEIGHT = 1000;
@@ -35,7 +35,10 @@ export type MachineFiles = {
 
 const MIB = 1024 * 1024;
 
-/** None advises writing a unit: the Debian package has one, which a file in /etc would hide. */
+/**
+ * Remedies by how the node runs. None advises writing a unit file, because a file in /etc would
+ * override the unit of the Debian package.
+ */
 const REMEDY = {
   foreground: 'end it, and let systemd run it: skein up --service',
   service: 'compare its unit (systemctl cat skein) with the one that "skein service" prints',
@@ -43,8 +46,8 @@ const REMEDY = {
 } as const;
 
 /**
- * The files with a cgroup's weight, by controller; a kernel has those of its version and
- * schedulers.
+ * The files that hold a cgroup's weight, by controller. Which of them exist depends on the cgroup
+ * version and the kernel's schedulers.
  */
 const WEIGHTS = {
   cpu: [
@@ -93,9 +96,10 @@ export async function raiseOwnPriority(
 
 /**
  * On a small machine, lowers the unit's MemoryLow until the next boot, unless an administrator has
- * set it. It includes the page cache, so it would keep every file that the node has read, while
- * Docker and systemd read their code from disk again and again. A unit cannot say "at most a
- * share". Never rejects.
+ * set it. MemoryLow also protects the page cache. Left unchanged, it would keep every file that the
+ * node has read in memory, while Docker and systemd read their code from disk again and again. This
+ * is done at run time because a unit file cannot cap a fixed size at a share of the memory. Never
+ * rejects.
  */
 export async function fitMemoryProtection(log: Logger): Promise<void> {
   if (totalmem() > 2 * PROTECTED_MIB * MIB) return;
@@ -107,7 +111,10 @@ export async function fitMemoryProtection(log: Logger): Promise<void> {
   );
 }
 
-/** Programs started by the node inherit it. False if it is not permitted. */
+/**
+ * Lowers this process's `oom_score_adj`, which programs started by the node inherit. Returns false
+ * if that is not permitted.
+ */
 async function lowerOomScore(own: string): Promise<boolean> {
   const file = join(own, 'oom_score_adj');
   try {
@@ -165,7 +172,7 @@ async function isOurs(group: string): Promise<boolean> {
   return processes.trim() === String(process.pid);
 }
 
-/** `io.weight` has the word default before its number. */
+/** Reads the first number in the file: `io.weight` has the word `default` before its number. */
 async function readWeight(path: string): Promise<number | undefined> {
   const text = await readFile(path, 'utf8').catch(() => undefined);
   return text === undefined ? undefined : Number(/\d+/.exec(text)?.[0]);

@@ -16,14 +16,14 @@ export type Prerequisite = {
 };
 
 const PROGRAM_DIRS = ['/usr/sbin', '/usr/bin', '/sbin', '/bin', '/usr/local/bin'];
-/** Without these and the plugins a node does not start. */
+/** A node does not start without these programs and the CNI_PLUGINS. */
 export const PROGRAMS = [
   { name: 'ip', package: 'iproute2' },
   { name: 'bridge', package: 'iproute2' },
   { name: 'nft', package: 'nftables' },
   { name: 'busybox', package: 'busybox-static' },
 ];
-/** Those of the built-in pod network. */
+/** The plugins that the built-in pod network uses. */
 export const CNI_PLUGINS = ['ptp', 'host-local'];
 
 async function findIn(directories: readonly string[], name: string): Promise<boolean> {

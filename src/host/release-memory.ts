@@ -20,19 +20,26 @@ const NOTIFY =
   'void _ZN2v87Isolate26MemoryPressureNotificationENS_19MemoryPressureLevelE(void *, int)';
 /** `kModerate` starts a compacting collection that marks in steps; `gc()` would stall the loop. */
 const MODERATE = 1;
-/** A collection compacts only the pages that the one before left sparse. */
+/**
+ * One release runs several collections, because each compacts only the pages that the previous
+ * collection left sparse.
+ */
 const COLLECTIONS = 4;
 const COLLECTION_MS_MAX = 120_000;
-/** After a collection, other threads free its pages and buffers. */
+/** The pause after a collection, during which V8's background threads free pages and buffers. */
 const SWEEP_MS = 300;
 
-/** Shrinks the heap of the calling thread and trims the allocator, beside the loop. Never rejects. */
+/**
+ * Shrinks the heap of the calling thread and trims the allocator, without blocking the event loop.
+ * Never rejects.
+ */
 export async function releaseMemory({ clock, log }: ReleaseComponents): Promise<void> {
   const beforeMib = residentMib();
   try {
     const self = koffi.load(null);
     const isolate: unknown = self.func(GET_ISOLATE)();
-    // From another thread V8 posts a task; from this one it would collect on koffi's own stack.
+    // Call asynchronously, from another thread: V8 then posts a task. Called from this thread, V8
+    // would collect at once, on koffi's own stack.
     const notify = promisify(self.func(NOTIFY).async);
     for (let done = 0; done < COLLECTIONS; done++) {
       await collect(() => notify(isolate, MODERATE), clock);
@@ -41,7 +48,8 @@ export async function releaseMemory({ clock, log }: ReleaseComponents): Promise<
     await promisify(self.func('int malloc_trim(size_t pad)').async)(0);
     log.debug({ beforeMib, afterMib: residentMib() }, 'memory was released');
   } catch (error) {
-    // With another C library or V8 the node runs as well, with more memory.
+    // The functions may be missing in another C library or V8. The node still works then, and only
+    // uses more memory.
     log.debug({ error: messageOf(error) }, 'memory could not be released');
   }
 }

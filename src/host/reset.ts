@@ -42,8 +42,8 @@ export async function installedNode(config: NodeConfig): Promise<string | undefi
 
 /**
  * Removes the node's containers, network and kubeconfig contexts, and deletes its data directory.
- * Returns a line for each thing that stays. Rejects with config-invalid while the node runs, or
- * when the directory is not that of a node.
+ * Returns a line for each thing that could not be removed. Rejects with config-invalid while the
+ * node runs, or when the directory is not that of a node.
  */
 export async function resetNode(
   config: NodeConfig,

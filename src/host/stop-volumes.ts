@@ -1,4 +1,4 @@
-/** Unmounts replicated volumes and local ones with an enforced size. Their data stays. */
+/** Unmounts replicated volumes, and local volumes with an enforced size. Their data is kept. */
 
 import { readdir } from 'node:fs/promises';
 import { Daemon } from '../../agents/node/common/daemon.ts';
@@ -15,14 +15,17 @@ const FLUSH_MS = 10_000;
 const UNMOUNT_DEADLINE_MS = 600_000;
 
 /**
- * Unmounts the volumes in `directory`, also if their writes are stalled: what is not flushed within
- * `flushMs` (default 10 s) is lost, as in a power cut. Relays and receivers are left to `stopDaemons`,
- * which must come later: a session that outlived its links could acknowledge a write on one copy.
- * Idempotent. Rejects if a session or a mount stays.
+ * Unmounts the volumes in `directory`, even if their writes are stalled. Data that is not flushed
+ * within `flushMs` (default 10 s) is lost, as in a power cut. Idempotent. Rejects if a volume's
+ * session daemon or a mount cannot be removed.
+ * The relays and receivers that connect a session to the other copies are left to `stopDaemons`,
+ * which must be called afterwards. A session that outlived those connections could acknowledge a
+ * write that reached only one copy.
  */
 export async function stopVolumes(directory: string, flushMs: number = FLUSH_MS): Promise<void> {
   const points = async () => (await mountedImages(directory)).map(({ path }) => path);
-  // No signal ends a stalled sync. It fails, like all other I/O, when the session is killed.
+  // No signal can interrupt a stalled sync. It fails, like all other I/O on the volume, when the
+  // session daemon is killed below.
   const flushed = Promise.allSettled(
     (await points()).map((point) => fileCall('syncfs', point).then(() => unmount(point))),
   );

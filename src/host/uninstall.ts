@@ -23,10 +23,13 @@ export type UninstallOptions = {
   readonly force: boolean;
   /** True if the settings are those that skein.service would read. */
   readonly isDefaultNode: boolean;
-  /** Gets the consequences before anything is changed; rejects to cancel. */
+  /** Called with the consequences before anything is changed. Rejects to cancel the uninstall. */
   readonly confirm: (consequences: readonly string[]) => Promise<void>;
   readonly report: (line: string) => void;
-  /** The names of the workers in the log of a stopped replica. Rejects if that cannot be read. */
+  /**
+   * Reads the workers' names from the Raft log of a stopped replica. Rejects if the log cannot be
+   * read.
+   */
   readonly workersOnDisk: () => Promise<readonly string[]>;
 };
 
@@ -39,8 +42,8 @@ const NAMED_MAX = 10;
 const LEAVE_DEADLINE_MS = 40_000;
 
 /**
- * Returns false if there is no node. Unless forced, rejects with config-invalid if the cluster
- * cannot be left, and with command-failed if something stays.
+ * Uninstalls the node. Returns false if there is none. Unless forced, rejects with config-invalid
+ * if the node cannot leave the cluster, and with command-failed if something cannot be removed.
  */
 export async function uninstall(config: NodeConfig, options: UninstallOptions): Promise<boolean> {
   const { keepData, force, report } = options;
@@ -51,7 +54,7 @@ export async function uninstall(config: NodeConfig, options: UninstallOptions): 
   if (node !== undefined && !keepData) await leaveCluster({ node, dataDir, pid }, options);
   if (servicePid !== undefined && (servicePid === pid || options.isDefaultNode)) {
     if (node === undefined) {
-      // The unit may name another data directory.
+      // Ask first: the unit may run a node with another data directory.
       await options.confirm([
         `There is no node in ${dataDir}; if it is elsewhere, give --data-dir.`,
         `skein.service is stopped and ${keepData ? 'disabled' : 'removed'} all the same.`,
@@ -59,7 +62,8 @@ export async function uninstall(config: NodeConfig, options: UninstallOptions): 
     }
     await disableService(!keepData);
   }
-  // Without a node here, rules and daemons may belong to one with another data directory.
+  // There is no node in this data directory, so remove nothing else. Any rules and daemons on the
+  // machine may belong to a node with another data directory.
   if (node === undefined) return false;
   await stopNodeProcess(dataDir);
   const failures = await resetNode(config, silentLogger, { keepData, strict: !force });
@@ -133,13 +137,19 @@ async function consequencesOf(
   return [...lines, `Everything in ${dataDir} is deleted${withVolumes}.`];
 }
 
-/** Undefined also for a node that does not answer: it cannot leave either, or is of release 0.3.0. */
+/**
+ * Asks the node which replicated volumes would be at risk if it left. Also returns undefined if the
+ * node does not answer: then it either cannot leave anyway, or runs release 0.3.0.
+ */
 async function volumesAtRisk(dataDir: string): Promise<string | undefined> {
   const asked = readControl<{ risk?: string }>(dataDir, '/leave', LEAVE_DEADLINE_MS);
   return (await asked.catch(() => undefined))?.risk;
 }
 
-/** Workers cannot leave, or take over, once their last replica is gone. */
+/**
+ * Refuses to uninstall the only replica while the cluster has workers, unless forced. Without a
+ * replica, workers can neither leave the cluster nor take over.
+ */
 function requireNoWorkers(
   { node, pid }: { readonly node: string; readonly pid: number | undefined },
   workers: readonly string[] | undefined,
@@ -147,7 +157,8 @@ function requireNoWorkers(
 ): void {
   if (workers?.length === 0) return;
   const problem = `${node} is the only replica, and ${describeWorkers(workers)} cannot go on without one`;
-  // A stopped node whose log cannot be read will serve no worker again.
+  // If the node is stopped and its log cannot be read, it will never serve a worker again. So warn
+  // and go on.
   if (force || (workers === undefined && pid === undefined)) {
     report(`${problem}; run "skein uninstall --force" on each`);
     return;
@@ -161,7 +172,10 @@ function requireNoWorkers(
   );
 }
 
-/** A member that merely disappears would count against the quorum of the others. */
+/**
+ * Removes this node from the cluster's membership. A member that merely disappeared would still
+ * count toward the quorum that the others need.
+ */
 async function leaveCluster(
   { node, dataDir, pid }: { node: string; dataDir: string; pid: number | undefined },
   options: UninstallOptions,
@@ -187,12 +201,12 @@ async function leaveCluster(
       : await callControl(dataPaths(dataDir).socket, request).then(() => undefined, messageOf);
   if (why === undefined || (await clusterFileOf(dataDir))?.removed) {
     report(`${node} has left the cluster`);
-    // It ends its containers, then exits.
+    // A node that has left stops its containers and then exits.
     if (pid !== undefined) await waitForExit(pid);
     return;
   }
   const problem = `${node} cannot leave the cluster: ${why}`;
-  // Of two replicas only one votes.
+  // Of two replicas only one votes, so the remaining replica may be left without a quorum.
   const isPair = cluster.role === 'replica' && others.length === 1;
   const recovery = isPair ? ' ("skein recover" if that has no quorum)' : '';
   const removal = `run "skein remove ${node}" on ${others.join(' or ')}${recovery}`;

@@ -1,6 +1,7 @@
 /**
- * The files and the unit that the guard of an upgrade keeps on a machine. They outlast the version
- * that wrote them, so their format may only gain lines at the end, and any version removes them.
+ * The files and the systemd unit of the upgrade guard, which rolls a failed upgrade back. They
+ * outlast the version that wrote them, so their format may only gain lines at the end, and every
+ * version must be able to remove them.
  */
 
 import { readFile, rm } from 'node:fs/promises';
@@ -10,9 +11,9 @@ import { runCommand } from '../lib/linux/command.ts';
 import { exists, ifMissing } from '../lib/missing-files.ts';
 
 export type System = {
-  /** Precedes the absolute paths of the system; empty except in tests. */
+  /** The prefix of all absolute system paths. Empty except in tests. */
   readonly root: string;
-  /** As `runCommand`, in that root. */
+  /** Runs a program as `runCommand` does, on the system at `root`. */
   readonly run: (program: string, ...args: string[]) => Promise<string>;
 };
 
@@ -37,21 +38,25 @@ export class GuardFiles {
   readonly #system: System;
   readonly #dataDir: string;
 
-  /** The data directory tells this node from others on the machine, such as those of a lab. */
+  /** `dataDir` distinguishes this node from other nodes on the machine, such as those of a lab. */
   constructor(dataDir: string, system = THIS_SYSTEM) {
     this.#system = system;
     this.#dataDir = dataDir;
   }
 
-  /** The path of one of the files. Default: that of their directory. */
+  /** The path of the guard's file `name`, or without a name that of the guard's directory. */
   path(name = ''): string {
     return join(this.#system.root, GUARD_DIRECTORY, name);
   }
 
-  /** Returns this node's last attempt, if it has made one. `why` holds the guard's lines of text. */
+  /**
+   * Returns this node's last upgrade attempt, if any. `why` holds the guard's explanation, line by
+   * line.
+   */
   async read() {
     const [id = '', fromVersion = '', toVersion = '', , dataDir] = await this.#lines('attempt');
-    // Before the state: the guard deletes the file only after it has recorded an end.
+    // Check for the old package before reading the state: the guard deletes that package only after
+    // it has recorded the end of the attempt.
     const hasOld = (await exists(this.path('old.deb'))) || (await exists(this.path('old.rpm')));
     const [recorded, ...why] = await this.#lines('state');
     if (!recorded || dataDir !== this.#dataDir) return undefined;
@@ -61,7 +66,10 @@ export class GuardFiles {
     return { id, fromVersion, toVersion, phase, why, canUndo: hasWayBack && !isUndone };
   }
 
-  /** Removes every trace of this node's attempt. Rejects while the package's files are changing. */
+  /**
+   * Removes every trace of this node's upgrade attempt. Rejects while the package is being
+   * installed or rolled back.
+   */
   async uninstall(): Promise<void> {
     const { phase } = (await this.read()) ?? {};
     if (phase === 'Installing' || phase === 'RollingBack')

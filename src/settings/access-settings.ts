@@ -52,7 +52,10 @@ const names = (describe: string, read: (value: unknown) => string = headerName) 
   read: (value: unknown) => (value === '' ? [] : list(32, read)(value)),
 });
 
-/** In lower case. A header that says something else must not be removed from requests. */
+/**
+ * Reads a header name, in lower case. Headers that have a meaning of their own are refused, because
+ * the configured headers are removed from requests.
+ */
 function headerName(value: unknown): string {
   const name = text(value).toLowerCase();
   const isTaken = /^(authorization$|host$|accept|content-|impersonate-)/.test(name);
@@ -149,7 +152,10 @@ export const ACCESS_SETTINGS = {
   ),
 } as const;
 
-/** A setting, and the flags that count only with it or only without it. */
+/**
+ * Each row has a setting, and a pattern of other settings that are allowed only `with` it or only
+ * `without` it.
+ */
 const RELATIONS: readonly (readonly [keyof AccessConfig, 'with' | 'without', RegExp])[] = [
   ['authenticationConfig', 'without', /^oidc/],
   ['authorizationConfig', 'without', /^authorization(Mode|Webhook)/],

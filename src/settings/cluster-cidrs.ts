@@ -12,7 +12,10 @@ import {
 } from '../lib/ip.ts';
 import { expected, text } from './setting-readers.ts';
 
-/** As in flags and in files: one CIDR block, or two with a comma, the primary family first. */
+/**
+ * The ranges as written in flags and files: one CIDR block, or two separated by a comma, the
+ * primary family first.
+ */
 export type CidrSettings = { readonly clusterCidr: string; readonly serviceCidr: string };
 
 /** One block per family, the primary family first; both lists have the same families. */
@@ -39,8 +42,9 @@ const RANGES = {
 } as const;
 
 /**
- * For a site that uses a default. The last IPv4 ones are reserved for benchmarks (RFC 2544), and are
- * outside Docker's address pools, unlike most of 172.16.0.0/12 and 192.168.0.0/16.
+ * Ranges to use instead of a default that the local network already uses. The last IPv4 range of
+ * each list is reserved for benchmarks (RFC 2544). It is outside Docker's address pools, unlike
+ * most of 172.16.0.0/12 and 192.168.0.0/16.
  */
 const ALTERNATIVES = {
   clusterCidr: {
@@ -61,7 +65,10 @@ export function cidrsOf({ clusterCidr, serviceCidr }: CidrSettings): ClusterCidr
   return { clusterCidrs: clusterCidr.split(','), serviceCidrs: serviceCidr.split(',') };
 }
 
-/** Returns the reader of a setting: a text with commas or a YAML list, to canonical text. */
+/**
+ * Returns the setting's parser, which turns comma-separated text or a YAML list into canonical
+ * text.
+ */
 export function cidrList(key: CidrKey): (value: unknown) => string {
   return (value) => {
     const parts: readonly unknown[] = Array.isArray(value) ? value : text(value).split(',');
@@ -74,8 +81,8 @@ export function cidrList(key: CidrKey): (value: unknown) => string {
 }
 
 /**
- * Completes valid settings: a missing one gets the defaults of the other's families, or of `family`
- * if both are missing. Throws config-invalid if they contradict each other.
+ * Fills in a missing setting with the defaults for the IP families of the other setting, or for
+ * `family` if both are missing. Throws config-invalid if the two contradict each other.
  */
 export function completeCidrs(given: Partial<CidrSettings>, family: IpFamily): CidrSettings {
   const families = (given.clusterCidr ?? given.serviceCidr)?.split(',').map(familyOf) ?? [family];
@@ -84,14 +91,20 @@ export function completeCidrs(given: Partial<CidrSettings>, family: IpFamily): C
   return checkCidrs({ clusterCidr: complete('clusterCidr'), serviceCidr: complete('serviceCidr') });
 }
 
-/** The first default of a setting that overlaps none of `used`; the usual one if all do. */
+/**
+ * Returns the setting's default or else its first alternative that overlaps none of `used`. If all
+ * overlap, returns the default.
+ */
 export function freeRange(key: CidrKey, family: IpFamily, used: readonly string[]): string {
   const { standard } = RANGES[key][family];
   const isFree = (cidr: string) => !used.some((other) => cidrsOverlap(cidr, other));
   return [standard, ...ALTERNATIVES[key][family]].find(isFree) ?? standard;
 }
 
-/** The ranges of a new cluster: `settings`, with those not `given` moved away from the blocks `used`. */
+/**
+ * Chooses the ranges of a new cluster. A setting in `given` is kept. Any other gets a range that
+ * avoids the CIDR blocks in `used`.
+ */
 export function freeCidrs(
   settings: CidrSettings,
   given: ReadonlySet<string>,

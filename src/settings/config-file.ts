@@ -1,6 +1,7 @@
 /**
- * config.yaml. A setting's key is in camelCase (`dataDir`) or spelled as its flag (`data-dir`);
- * k3s-keys.ts translates or answers the keys of k3s. Values stay text, as those of flags are.
+ * Reads and edits config.yaml. A setting's key is in camelCase (`dataDir`) or spelled as its flag
+ * (`data-dir`). k3s-keys.ts translates the keys of k3s, or explains what replaces them. Values stay
+ * text, as the values of flags are.
  */
 
 import { existsSync } from 'node:fs';
@@ -20,9 +21,11 @@ export type ConfigFile = {
   readonly values: Readonly<Partial<Record<SettingKey, unknown>>>;
   /** What the file calls each setting, for messages. Default: its key. */
   readonly names?: Readonly<Partial<Record<SettingKey, string>>>;
-  /** What `values` and `names` are made of. Default: none is droppable. */
+  /** The entries from which `values` and `names` were built. If absent, none can be dropped. */
   readonly entries?: readonly FileEntry[];
-  /** One for each entry that is not obeyed as written, with the path. Default: none. */
+  /**
+   * A warning, with the file's path, for each entry that is not applied as written. Default: none.
+   */
   readonly warnings?: readonly string[];
 };
 
@@ -39,7 +42,7 @@ export async function readConfigFile(path: string): Promise<ConfigFile> {
   try {
     const { warnings, ...settings } = parseConfigFile(await readFile(path));
     const { dataDir } = settings.values;
-    // `skein reset` deletes the whole directory.
+    // Do not share a data directory with k3s: `skein reset` deletes the whole directory.
     if (dataDir !== undefined && existsSync(`${dataDir}/agent/k3scontroller.kubeconfig`)) {
       const problem = `${settings.names.dataDir}: ${dataDir} holds the data of k3s`;
       if (!existsSync(`${dataDir}/cluster.json`)) throw new Error(`${problem}; name another`);
@@ -53,8 +56,9 @@ export async function readConfigFile(path: string): Promise<ConfigFile> {
 }
 
 /**
- * Returns the text of a file with `settings` in it, under the spelling that it has for them;
- * undefined if it has these values already. Comments and other entries stay. Pure.
+ * Returns the text of the file `content` with `settings` written into it, under the spelling of
+ * each key that the file already uses. Returns undefined if the file has these values already.
+ * Comments and other entries are preserved. Pure.
  */
 export function withSettingsSaved(
   content: Uint8Array,
@@ -66,16 +70,18 @@ export function withSettingsSaved(
     const value = settings[key];
     if (value === undefined) continue;
     const kebab = kebabOf(key);
-    // The value replaces the whole list, as its flag does.
+    // The value replaces the whole list, as a flag does. So delete the key that appends to it.
     if (document.has(`${kebab}+`)) isChanged = document.delete(`${kebab}+`);
-    // Under the spelling that k3s shares, the value could be read back with its meaning there.
+    // k3s has some of the same kebab-case keys. If the value would be read back with the meaning
+    // that it has in k3s, use the camelCase key instead.
     if (document.has(kebab) && k3sMeanings(kebab, { ...document.toJS(), [kebab]: value })) {
       document.delete(kebab);
     }
     const spelling = document.has(kebab) ? kebab : key;
     if (String(document.get(spelling)) === value) continue;
     const scalar = new Scalar(value);
-    // Release 0.3.0 refuses a number where it expects a text.
+    // Quote a value that YAML might not read as a string. Release 0.3.0 refuses a number where it
+    // expects text.
     if (!/^(?!null$)[a-z/]/i.test(value)) scalar.type = Scalar.QUOTE_DOUBLE;
     const old = document.get(spelling, true);
     if (isScalar(old) && old.comment) scalar.comment = old.comment;
@@ -95,14 +101,14 @@ function parseConfigFile(content: Uint8Array) {
   const entries = withListsAppended(written as Values);
   const obeyed: FileEntry[] = [];
   const refusals: string[] = [];
-  // A setting's own key wins over one of k3s, wherever it stands.
+  // Handle our own keys first: they win over keys of k3s, whatever their order in the file.
   const keys = Object.keys(entries).sort((a, b) => +SPELLINGS.has(b) - +SPELLINGS.has(a));
   const all = keys.flatMap((key) => {
     const meanings = meaningsOf(key, entries);
     if (meanings === undefined) refusals.push(unknownKey(key));
     return (meanings ?? []).map((meaning) => ({ key, meaning }));
   });
-  // The kubelet's flags win over its file.
+  // Add the fields of a KubeletConfiguration last, because the kubelet's flags win over its file.
   const ofFiles = all.flatMap(({ key, meaning }) =>
     meaning.kind === 'kubelet-file'
       ? kubeletFileMeanings(meaning.path).map((one) => ({ key, meaning: one }))
@@ -138,7 +144,7 @@ function parseConfigFile(content: Uint8Array) {
 function meaningsOf(key: string, entries: Values): Meaning[] | undefined {
   const setting = SPELLINGS.get(key);
   const value = entries[key];
-  // What is left of a list whose items are commented out.
+  // A key has the value null when, for example, all items of its list are commented out.
   if (value === null && (setting !== undefined || isK3sKey(key))) {
     return [{ kind: 'unused', instead: 'give it a value, or remove it' }];
   }

@@ -46,7 +46,8 @@ export function resolveConfig(sources: ConfigSources): {
     config[key] = settingOf(key, sources);
   }
   Object.assign(config, resolveCidrs(config as NodeConfig, given));
-  // The cloud controller creates load balancers, and its finalizer must stay until it has deleted them.
+  // An external cloud controller creates the load balancers, and its finalizer must stay on a
+  // Service until it has deleted them. So the built-in load balancer is off by default.
   if (config['cloudProvider'] !== '' && !given.has('loadBalancer')) config['loadBalancer'] = 'off';
   refuseContradictions(config as NodeConfig);
   refuseMissingGracePeriod(config as NodeConfig);
@@ -55,8 +56,8 @@ export function resolveConfig(sources: ConfigSources): {
 }
 
 /**
- * Returns `sources` without the droppable entries of the file that `resolveConfig` would refuse;
- * the file has a warning for each.
+ * Returns `sources` without those droppable entries of the file that would make `resolveConfig`
+ * throw. The returned file has a warning for each dropped entry.
  */
 export function dropContradictingEntries(sources: ConfigSources): ConfigSources {
   const { file } = sources;
@@ -101,7 +102,7 @@ export function replacedEntries(sources: ConfigSources): string[] {
   });
 }
 
-/** One setting by itself. Throws config-invalid. */
+/** Resolves a single setting, without checking it against others. Throws config-invalid. */
 export function settingOf<K extends SettingKey>(key: K, sources: ConfigSources): NodeConfig[K] {
   const settled = key === 'nodeName' ? sources.settled?.nodeName : undefined;
   const fallback = () => ({
@@ -120,7 +121,7 @@ function givenFor(key: SettingKey, { flags, environment, file }: ConfigSources):
   const variable = environment[variableOf(key)];
   const candidates: Given[] = [
     { name: flagOf(key), value: flags[key] },
-    // An empty variable is one that nobody set: that is how unit files and shells unset them.
+    // An empty variable counts as unset, because that is how unit files and shells clear one.
     { name: variableOf(key), value: variable === '' ? undefined : variable },
     { name: `${file?.path}: ${file?.names?.[key] ?? key}`, value: file?.values[key] },
   ];

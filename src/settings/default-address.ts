@@ -25,13 +25,19 @@ type AddressWatchComponents = {
   readonly links: Pick<EventEmitter, 'on' | 'off'>;
   /** Default: the machine's interfaces. */
   readonly interfaces?: () => Interfaces;
-  /** Returns the address to announce now. Default: as at a start. */
+  /** Returns the address to announce now. Default: `defaultAddress`, as at the node's start. */
   readonly choose?: (family: IpFamily) => string;
 };
 
-/** Interval of the checks while the address is gone. One found by two in a row is adopted. */
+/**
+ * The interval between checks while the announced address is gone. A new address is adopted when
+ * two checks in a row find it.
+ */
 const LOOK_MS = 3_000;
-/** While it is there, only in case that a report of its loss was missed. */
+/**
+ * The interval between checks while the address is present. These checks only matter if the
+ * kernel's report of its loss was missed.
+ */
 const PRESENT_LOOK_MS = 60_000;
 const AFTER_LOSS_MS = 1_000;
 
@@ -78,7 +84,8 @@ export function chooseIpv6(routes: string, addresses: string): string {
   const usable = rowsOf(addresses)
     .filter(([, , , scope, flags]) => scope === '00' && (hex(flags) & UNSTABLE_FLAGS) === 0)
     .map(([digits = '', , bits, , , name = '']) => ({ digits, bits: hex(bits), name }))
-    // A /128 is more often an address that moves between machines. The kernel's order varies.
+    // Prefer shorter prefixes, since a /128 is more often an address that moves between machines.
+    // Break ties by address, since the kernel's order varies.
     .sort((one, other) => one.bits - other.bits || (one.digits < other.digits ? -1 : 1));
   const routed = rowsOf(routes)
     .filter((row) => row[1] === '00' && row[9] !== 'lo')
@@ -92,7 +99,7 @@ function readTable(name: string): string {
   try {
     return readFileSync(`/proc/net/${name}`, 'latin1');
   } catch {
-    // The kernel has no such family.
+    // The file is missing if the kernel does not support that IP family.
     return '';
   }
 }
@@ -139,7 +146,10 @@ export function watchAddress(
   };
 }
 
-/** Without a network at the start there was no address to lose. */
+/**
+ * Whether an interface has `address`. NO_ADDRESS never counts as present: it means that the machine
+ * had no network at the start, so the search for a real address must go on.
+ */
 function has(interfaces: Interfaces, address: string): boolean {
   if (address === NO_ADDRESS[familyOf(address)]) return false;
   return Object.values(interfaces).some((entries) =>

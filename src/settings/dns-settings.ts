@@ -31,7 +31,7 @@ function readDomain(value: unknown): string {
 
 /** By their YAML keys, as in SETTINGS. */
 export const DNS_SETTINGS = {
-  /** An empty list: the host's name servers. */
+  /** An empty list means the host's name servers. */
   clusterDns: {
     describe:
       'name servers of pods. node: the built-in resolver; IP addresses: a cluster DNS that you run; none: those of the host',

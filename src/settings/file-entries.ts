@@ -1,4 +1,7 @@
-/** The entries of config.yaml that set something, and which of them give way in a contradiction. Pure. */
+/**
+ * The entries of config.yaml that set something, and the choice of which entries to drop when they
+ * contradict each other. Pure.
+ */
 
 import type { SettingKey } from './settings.ts';
 
@@ -7,11 +10,14 @@ export type FileEntry = {
   /** What the file calls it, for messages. */
   readonly name: string;
   readonly value: unknown;
-  /** True if it must not keep a node from starting. */
+  /** True if the entry is dropped with a warning rather than keeping the node from starting. */
   readonly isDroppable: boolean;
 };
 
-/** The start of a warning of one entry of the list `name`, whose other entries count. */
+/**
+ * The start of the warning that one entry of the list `name` is skipped. The other entries of the
+ * list still apply.
+ */
 export const skippedEntry = (name: string, entry: unknown): string =>
   `${name}: the entry ${JSON.stringify(entry)} is skipped`;
 
@@ -36,7 +42,8 @@ export function entriesToDrop(
 ): ReadonlyMap<FileEntry, string> {
   const dropped = new Map(entries.filter((one) => one.isDroppable).map((one) => [one, '']));
   if (dropped.size === 0 || problemOf(entries) === undefined) return new Map();
-  // An entry may fit only after a later one: a soft threshold needs its grace period.
+  // Add the droppable entries back one by one, and repeat until no more fit. An entry may be valid
+  // only together with a later one: a soft eviction threshold needs its grace period.
   let sizeBefore: number;
   do {
     sizeBefore = dropped.size;

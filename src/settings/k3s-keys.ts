@@ -1,8 +1,8 @@
 /**
- * What the keys of k3s's config.yaml mean here. A key sets the settings that do the same, or is
- * answered with what replaces it. It is refused if a node that ran without it would be less
- * protected, or in another cluster, than the file says. Answers quote no value that may be a
- * secret. Pure.
+ * Translates the keys of k3s's config.yaml. A key either sets the equivalent Skein settings, or
+ * gets a message that says what replaces it. A key is refused if ignoring it would leave the node
+ * less protected than the file says, or put it into another cluster. Messages never quote a value
+ * that may be a secret. Pure.
  */
 
 import { isIP } from 'node:net';
@@ -20,18 +20,21 @@ export type Meaning = { readonly part?: string } & (
       readonly kind: 'setting';
       readonly key: SettingKey;
       readonly value: unknown;
-      /** Release 0.4.0 only warned of it, so it must not keep a node from starting. Default false. */
+      /**
+       * True for an entry that release 0.4.0 only warned about. Such an entry must not keep a node
+       * from starting now. Default false.
+       */
       readonly isDroppable?: boolean;
     }
   | { readonly kind: 'unused' | 'refused'; readonly instead: string }
-  /** One invalid entry of a list, whose other entries count. */
+  /** One invalid entry of a list. The other entries of the list still apply. */
   | { readonly kind: 'skipped'; readonly entry: string; readonly instead: string }
   /** A KubeletConfiguration, whose fields have meanings of their own. */
   | { readonly kind: 'kubelet-file'; readonly path: string }
 );
 
 type Values = Readonly<Record<string, unknown>>;
-/** No meaning: Skein does anyway what the key asks for. */
+/** Returns an empty list if Skein already does what the key asks for. */
 type Translation = (value: unknown) => Meaning[];
 
 const setting = (key: SettingKey, value: unknown): Meaning => ({ kind: 'setting', key, value });
@@ -40,7 +43,10 @@ const refused = (instead: string): Meaning => ({ kind: 'refused', instead });
 const renamed = (key: SettingKey) => (value: unknown) => [setting(key, value)];
 const ifTrue = (meaning: Meaning) => (value: unknown) => (trueOrFalse(value) ? [meaning] : []);
 
-/** Release 0.4.0 started with any value of these keys, so an invalid one is only warned of. */
+/**
+ * Translates a key for which release 0.4.0 accepted any value. An invalid value therefore only
+ * causes a warning.
+ */
 const ifValid = (key: SettingKey) => (value: unknown) => {
   const { read, isRepeatable } = definitionOf(key);
   const values = isRepeatable ? [value].flat().flatMap((one) => String(one).split(',')) : [value];
@@ -58,7 +64,7 @@ const ifValid = (key: SettingKey) => (value: unknown) => {
 const K3S_SERVICE_CIDR = '10.43.0.0/16';
 const NO_SUCH_SETTING = 'Skein has no such setting';
 const NO_COUNTERPART = unused(NO_SUCH_SETTING);
-/** A list of k3s with a plus, which appends to the list without one. */
+/** In k3s, a key that ends in `+` appends its items to the list of the same key without the `+`. */
 const APPENDING_KEY = /^(node-label|node-taint|tls-san|disable|kube.*-arg)\+$/;
 const JOIN = 'run "skein token create" on a member, and "skein join <token>" on this machine';
 const KUBECONFIG = unused(
@@ -104,7 +110,10 @@ const KUBELET_FLAGS: Readonly<Record<string, Translation>> = {
   'root-dir': renamed('kubeletDir'),
 };
 
-/** Files of k3s have these flags for aggregation. Obeyed, they would let that CA's holder be any user. */
+/**
+ * Ignores a `requestheader-` flag with a warning. k3s configurations set these flags for API
+ * aggregation. Applying them here would let the holder of that CA act as any user.
+ */
 const ofProxy = (flag: string) => () => [
   unused(`aggregation needs none; for a proxy that logs users in, write the key ${flag}`),
 ];
@@ -121,7 +130,7 @@ const API_SERVER_FLAGS: Readonly<Record<string, Translation>> = {
   'service-node-port-range': ifValid('serviceNodePortRange'),
   'encryption-provider-config': () => [unused('Secrets are encrypted at rest by default')],
 };
-/** Flags of the API server that decide who gets in. */
+/** Flags of the API server that control authentication and authorization. */
 const ACCESS_FLAG = /^(authentication-|authorization-|oidc-|client-ca-|tls-)/;
 
 const TRANSLATIONS: Readonly<Record<string, Translation>> = {
@@ -167,7 +176,7 @@ const TRANSLATIONS: Readonly<Record<string, Translation>> = {
   rootless: ifTrue(refused('a node runs as root')),
 };
 
-/** The keys whose value makes no difference; the first match counts. */
+/** Keys that get the same warning or refusal for any value but false. The first match counts. */
 const ANSWERS: readonly (readonly [keys: RegExp, meaning: Meaning])[] = [
   [/^server$/, refused(JOIN)],
   [/^(agent-)?token(-file)?$/, unused(`to join a cluster, ${JOIN}`)],
@@ -203,12 +212,13 @@ const ANSWERS: readonly (readonly [keys: RegExp, meaning: Meaning])[] = [
 ];
 
 /**
- * The meanings of `key` in a file with `values`; undefined if it is not k3s's, or means what our
- * setting of that name does. Throws an Error with the expected format.
+ * Returns the meanings of `key` in a file with `values`. Returns undefined if the key is not a k3s
+ * key, or means the same as our setting of that name. For a malformed value, throws an Error with
+ * the expected format.
  */
 export function k3sMeanings(key: string, values: Values): Meaning[] | undefined {
   const value = values[key];
-  // These two are also spellings of our settings, with other values.
+  // These two keys are also the names of our own settings, so the value decides which is meant.
   if (key === 'write-kubeconfig' && /[/.]/.test(String(value))) return [KUBECONFIG];
   if (key === 'cluster-dns' && isPackagedDns(values)) {
     return [unused("pods ask the node's resolver; for a DNS that you run, write clusterDns")];
@@ -236,7 +246,7 @@ export function withListsAppended(values: Values): Values {
     if (!APPENDING_KEY.test(key)) continue;
     const plain = key.slice(0, -1);
     const items = [values[plain] ?? [], more ?? []]
-      // The value of a component's flag may have commas of its own.
+      // Split a string at commas, except in `*-arg` lists, where a flag's value may contain commas.
       .flatMap((one) =>
         typeof one === 'string' && !plain.endsWith('-arg') ? one.split(/\s*,\s*/) : one,
       );
@@ -250,7 +260,10 @@ export function withListsAppended(values: Values): Values {
 export const isK3sKey = (key: string): boolean =>
   Object.hasOwn(TRANSLATIONS, key) || ANSWERS.some(([keys]) => keys.test(key));
 
-/** For k3s the address is that of its own CoreDNS. Here it would turn the resolver off. */
+/**
+ * True if `cluster-dns` is the address of the CoreDNS that k3s installs. Applied here, that address
+ * would turn the node's resolver off.
+ */
 function isPackagedDns(values: Values): boolean {
   const [address = ''] = String(values['cluster-dns']).split(',');
   const cidrs = String(values['service-cidr'] ?? K3S_SERVICE_CIDR).split(/\s*,\s*/);
@@ -276,7 +289,7 @@ function flags(
     });
 }
 
-/** Our settings whose flags match `names`: Kubernetes' component has them too. */
+/** Translations for the flags that match `names`, which Kubernetes and Skein both have. */
 function sameFlags(names: RegExp): Record<string, Translation> {
   const all = SETTING_KEYS.map((key) => [flagOf(key).slice(2), renamed(key)] as const);
   return Object.fromEntries(all.filter(([name]) => names.test(name)));

@@ -55,7 +55,10 @@ export function kubeletConfiguration(config: NodeConfig, memoryBytes: number): o
   };
 }
 
-/** The two reserves by resource, without the part of the default that depends on the machine. */
+/**
+ * Returns both reserves by resource. The default of `kubeReserved` omits the part that depends on
+ * the machine.
+ */
 export function fixedReserves(
   config: Pick<NodeConfig, ReserveKey>,
 ): Record<ReserveKey, Record<string, string>> {

@@ -16,8 +16,9 @@ const FLAGS: ReadonlyMap<string, string> = new Map([
 ]);
 
 /**
- * In such a file these describe the installation that it was written for: its DNS server, its
- * directories and its cgroups. Obeyed, they would take DNS from pods, or exchange the static pods.
+ * Settings that, in a KubeletConfiguration, describe the installation that the file was written
+ * for: its DNS server, directories and cgroups. They are ignored with a warning, because applying
+ * them would break DNS for pods, or replace the static pods.
  */
 const OF_THE_INSTALLATION: ReadonlySet<SettingKey> = new Set([
   'cgroupRoot',
@@ -27,7 +28,7 @@ const OF_THE_INSTALLATION: ReadonlySet<SettingKey> = new Set([
   'resolvConf',
 ]);
 
-/** The meanings of the file's fields. A file that cannot be read is warned of. */
+/** Returns the meanings of the file's fields. A file that cannot be read only causes a warning. */
 export function kubeletFileMeanings(path: string): Meaning[] {
   try {
     const content = readYaml(readFileSync(path), { scalars: 'text', onGarbled() {} });

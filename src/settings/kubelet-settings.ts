@@ -3,7 +3,10 @@
 import { readDuration } from '../../agents/node/pods/eviction/thresholds.ts';
 import { byDefault, duration, expected, whole } from './setting-readers.ts';
 
-/** Less leaves no time for a grace period; after 30 min systemd powers off by force. */
+/**
+ * Limits of the shutdown grace period. A shorter one leaves pods no time to stop. The maximum stays
+ * below the 30 min after which systemd powers off by force.
+ */
 const SHUTDOWN_MS = { min: 10_000, max: 25 * 60_000 };
 
 export const KUBELET_SETTINGS = {
@@ -13,7 +16,7 @@ export const KUBELET_SETTINGS = {
     ...byDefault(10_250),
     read: whole(0, 65_535),
   },
-  /** The leader's value decides. */
+  /** Only the value on the leader takes effect. */
   nodeLeaseDurationSeconds: {
     describe:
       'duration of the node Leases, in seconds; while a program reads them they are renewed after three quarters of it; 0: no Leases',

@@ -11,11 +11,14 @@ const ITEMS_MAX = 256;
 /** A node's /24, without the addresses of the tunnel, the gateway and broadcasts. */
 const POD_ADDRESSES = 253;
 const EFFECTS = ['NoSchedule', 'PreferNoSchedule', 'NoExecute'];
-/** Each node keeps them at their true values. */
+/** Labels that each node sets from the facts of its machine, so they cannot be configured. */
 const OF_THE_MACHINE = /^(kubernetes\.io\/hostname|(beta\.)?kubernetes\.io\/(os|arch))$/;
 const SYSCTL_PATTERN = /^([a-z0-9][-_a-z0-9]*[./])*([a-z0-9][-_a-z0-9]*\*?|\*)$/;
 
-/** A list of which the last item with a key counts. */
+/**
+ * Parses a list. `read` validates an item and returns its key; of several items with the same key,
+ * the last wins.
+ */
 const items =
   (read: (item: string) => string) =>
   (value: unknown): string[] => {
@@ -90,7 +93,7 @@ export async function podsWithoutAddress(
   clusterCidrs: readonly string[],
 ): Promise<string | undefined> {
   if (maxPods <= POD_ADDRESSES || ofFamily(clusterCidrs, 'IPv4') === undefined) return undefined;
-  // Every command loads the settings, and few need this.
+  // Imported lazily: every command loads the settings, and few need this module.
   const { hasOwnCni } = await import('../../agents/node/network/cni.ts');
   if (await hasOwnCni(cniConfDir)) return undefined;
   return `--max-pods is ${maxPods}, but this node has addresses for ${POD_ADDRESSES} pods: further ones start only with hostNetwork; lower it`;

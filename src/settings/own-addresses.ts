@@ -8,7 +8,10 @@ import type { NodeConfig } from './settings.ts';
 export type OwnAddresses = {
   /** The Node's InternalIPs: at most one of each family, the cluster's primary family first. */
   readonly nodeAddresses: readonly string[];
-  /** For the cluster's families that `--advertise-address` lacks; NO_ADDRESS if there is none. */
+  /**
+   * The addresses detected for the cluster's IP families that `--advertise-address` lacks.
+   * NO_ADDRESS stands for a family in which the machine has no address.
+   */
   readonly detectedAddresses: readonly string[];
 };
 
@@ -30,15 +33,19 @@ export function completeAddresses(
 }
 
 /**
- * The default address of a node that announced `formerApi` (host:port) before. One that used IPv4
- * waits for it: at a boot, a public IPv6 address often appears before the DHCP lease.
+ * Returns the default address for a node that previously announced `formerApi` (host:port). If the
+ * node used IPv4 and only IPv6 is `detected`, returns NO_ADDRESS so that it waits for IPv4: at
+ * boot, a public IPv6 address often appears before the DHCP lease.
  */
 export function keepFamily(detected: string, formerApi: string | undefined): string {
   const usedIpv4 = formerApi !== undefined && !formerApi.startsWith('[');
   return usedIpv4 && familyOf(detected) === 'IPv6' ? NO_ADDRESS.IPv4 : detected;
 }
 
-/** The address on whose interface beacons are sent and received; undefined if they are turned off. */
+/**
+ * The address whose interface sends and receives the multicast beacons of local discovery.
+ * Undefined if local discovery is off.
+ */
 export function discoveryAddress({
   localDiscovery,
   advertiseAddress,
@@ -69,8 +76,9 @@ export function meshAddresses(config: Pick<NodeConfig, 'advertiseAddress' | 'mes
 }
 
 /**
- * The address to listen on, to be reached at `addresses`; `::` takes both families. IPv6 stays
- * closed unless it is used: a machine behind IPv4 NAT often has a public IPv6 address.
+ * Returns the address to listen on in order to be reachable at `addresses`; `::` accepts both
+ * families. The node listens on IPv6 only if it uses IPv6, because a machine behind IPv4 NAT often
+ * has a public IPv6 address.
  */
 export function listenAddress(
   { bindAddress }: Pick<NodeConfig, 'bindAddress'>,
@@ -79,7 +87,10 @@ export function listenAddress(
   return bindAddress ?? EVERY_ADDRESS[ofFamily(addresses, 'IPv6') ? 'IPv6' : 'IPv4'];
 }
 
-/** A warning for a replica behind NAT, whose API pods reach at its address in the pod network. */
+/**
+ * Returns a warning if a replica behind NAT listens on a single address. Pods reach such a
+ * replica's API at its address in the pod network, where it would not be listening.
+ */
 export function bindProblem(
   { bindAddress }: Pick<NodeConfig, 'bindAddress'>,
   isBehindNat: () => boolean,
@@ -89,7 +100,10 @@ export function bindProblem(
   return `this node is behind NAT and listens only on ${bindAddress}, so some connections of pods to the Service "kubernetes" fail: remove --bind-address`;
 }
 
-/** The multiaddrs for the mesh to listen on; libp2p's IPv6 sockets take no IPv4. */
+/**
+ * The multiaddrs for the mesh to listen on. libp2p's IPv6 sockets do not accept IPv4, so `::`
+ * becomes one address for each family.
+ */
 export function meshListenAddresses(
   config: Pick<NodeConfig, 'advertiseAddress' | 'bindAddress' | 'meshPort'>,
 ): string[] {

@@ -14,7 +14,10 @@ export const PLUGIN_SETTINGS = {
   },
 } as const;
 
-/** Only the machine's default node takes the path that drivers' manifests name: nodes cannot share it. */
+/**
+ * Returns the directory shared with plugins. Drivers' manifests name /var/lib/kubelet, but nodes on
+ * one machine cannot share it, so only the node with the default data directory uses that path.
+ */
 export function kubeletDirOf({
   kubeletDir,
   dataDir,

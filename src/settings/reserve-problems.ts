@@ -1,4 +1,4 @@
-/** Reserves that are valid, but on this machine unlikely to be what was meant. */
+/** Warns of resource reserves that are valid, but probably a mistake on this machine. */
 
 import { availableParallelism, totalmem } from 'node:os';
 import { hardReservation, readThresholds } from '../../agents/node/pods/eviction/thresholds.ts';
@@ -15,8 +15,8 @@ const MIB = 1024 * 1024;
 const BOTH = '--kube-reserved and --system-reserved';
 
 /**
- * Returns texts of the form `problem; remedy`. None stops the node: its machine may have lost
- * memory, and it may be a voter that nobody attends to.
+ * Returns warnings of the form `problem; remedy`. They do not stop the node: the machine may have
+ * lost memory since it was configured, and the node may be an unattended voter.
  */
 export function reserveProblems(
   config: Reserves,

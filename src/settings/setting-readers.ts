@@ -27,7 +27,10 @@ export const text = (value: unknown): string =>
   typeof value === 'string' && value !== '' ? value : expected('a non-empty text');
 export const path = (value: unknown): string =>
   text(value).startsWith('/') ? text(value) : expected('an absolute path');
-/** Also takes the empty text, which stands for none or for a default that depends on other settings. */
+/**
+ * Wraps a parser to accept the empty string too, which stands for "none" or for a default that
+ * depends on other settings.
+ */
 export const orEmpty =
   (read: (value: unknown) => string) =>
   (value: unknown): string =>
@@ -37,7 +40,10 @@ export const orEmpty =
 export const localSocket = (value: unknown): string =>
   /^(?:unix:\/\/)?(\/.*)$/.exec(text(value))?.[1] ??
   expected("the absolute path of a socket: a remote daemon cannot run this node's pods");
-/** In canonical form. A zone (`%eth0`) means nothing on another machine. */
+/**
+ * Parses an IP address into canonical form. A zone (`%eth0`) is refused, since it means nothing on
+ * another machine.
+ */
 export const ipAddress = (value: unknown): string =>
   isIP(text(value)) !== 0 && !text(value).includes('%')
     ? unmappedIp(text(value))
@@ -66,7 +72,7 @@ export const oneOf =
     choices.find((choice) => choice === text(value)) ?? expected(`one of ${choices.join(', ')}`);
 export const duration = (value: unknown): string =>
   readDuration(text(value)) === undefined ? expected('a duration like 5m or 1m30s') : text(value);
-/** Also the words of YAML 1.1: yes, no, on and off. */
+/** Parses a boolean. Also accepts the words of YAML 1.1: yes, no, on and off. */
 export const trueOrFalse = (value: unknown): boolean =>
   booleanOf(value) ?? expected('one of true, false');
 export const onOrOff = (value: unknown): 'on' | 'off' =>
@@ -127,7 +133,8 @@ export function readPeerAddress(value: unknown): string {
   const named = DNS_NAME.test(host) && !/^[\d.]+$/.test(host);
   const isAddress = isIP(host) !== 0 && !host.includes('%');
   if (!(isAddress || named) || port < 1 || port > 65_535) throw new Error(`expected ${WHAT}`);
-  // The TCP transport hands a name to the resolver as it is: `dns4` finds IPv6 addresses too.
+  // `dns4` also finds IPv6 addresses, because the TCP transport passes the name to the resolver
+  // unchanged.
   return named ? `/dns4/${host}/tcp/${port}` : tcpMultiaddr(unmappedIp(host), port);
 }
 

@@ -50,9 +50,12 @@ export type Setting = {
   /** The default as shown in the help; the actual default comes from `fallback`. */
   readonly shownDefault: string;
   readonly fallback: () => unknown;
-  /** A second flag and key of the file, without dashes in front. Default none. */
+  /** Another name for the flag and for the file's key, without leading dashes. Default: none. */
   readonly alias?: string;
-  /** The lists of several flags, or of several keys of the file, add up. Default false. */
+  /**
+   * If true, the lists of repeated flags, or of several keys in the file, are joined. Default
+   * false.
+   */
   readonly isRepeatable?: boolean;
   readonly read: (value: unknown) => unknown;
 };
@@ -120,7 +123,7 @@ export const SETTINGS = {
     ...byDefault(7945),
     read: whole(1, 65_535),
   },
-  /** As multiaddrs. */
+  /** The addresses are converted to multiaddrs. */
   peers: {
     describe:
       'further addresses at which to look for members, separated by commas; one that answers is enough. Needed when all nodes changed their addresses at once and share no local network',
@@ -149,7 +152,7 @@ export const SETTINGS = {
     ...byDefault('/etc/cni/net.d'),
     read: path,
   },
-  /** With commas, as is `serviceCidr`; `cidrsOf` returns the lists. */
+  /** Comma-separated text, like `serviceCidr`. `cidrsOf` returns both as lists. */
   clusterCidr: {
     describe:
       'address range of pods: IPv4, IPv6, or both separated by a comma, the primary first; fixed when the cluster is created',
@@ -238,7 +241,7 @@ export const SETTINGS = {
     ...byDefault('normal'),
     read: oneOf('normal', 'metered'),
   },
-  /** Empty: that of the Node's label. */
+  /** Empty means the zone in the Node's label. */
   zone: {
     describe:
       "rack, room or site of this node; voters are spread over zones. Stored as the Node's label topology.kubernetes.io/zone",

@@ -47,7 +47,10 @@ function portRange(value: unknown): { readonly first: number; readonly last: num
   return first && last && first <= last ? { first, last } : expected('ports like 30000-32767');
 }
 
-/** The first four hold for the whole cluster; undefined leaves the cluster's value as it is. */
+/**
+ * The first four settings apply to the whole cluster. Undefined leaves the cluster's value as it
+ * is.
+ */
 export const SITE_SETTINGS = {
   clusterName: {
     describe:
@@ -63,7 +66,7 @@ export const SITE_SETTINGS = {
     fallback: () => undefined,
     read: optional((value) => (value === 'none' ? [] : list(NAMES_MAX, subjectName)(value))),
   },
-  /** Empty: none. */
+  /** The empty string means that there is no virtual IP. */
   apiAddress: {
     describe:
       'virtual IP of the API, or none: an unused address of the local network that moves to a healthy node and is written to kubeconfigs. Needs keepalived; setting it on one node sets it for all',

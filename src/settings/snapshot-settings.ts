@@ -43,7 +43,7 @@ const REGULAR_SCHEDULES: readonly (readonly [cron: RegExp, interval: string])[] 
   [/^@every (\S+)$/, '$1'],
 ];
 
-/** The interval of a cron schedule, as k3s has it for snapshots; undefined if it is irregular. */
+/** Converts k3s's cron schedule for snapshots to an interval. Undefined if it is irregular. */
 export function intervalOfCron(schedule: string): string | undefined {
   const found = REGULAR_SCHEDULES.find(([cron]) => cron.test(schedule));
   return found && schedule.replace(...found);

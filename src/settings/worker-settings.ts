@@ -1,13 +1,16 @@
-/** The settings that a node may be given before it knows that it becomes a worker. */
+/**
+ * Warnings for settings that have no effect on a worker. A node may be given them before it is
+ * known that it joins as a worker.
+ */
 
 import { readdir } from 'node:fs/promises';
 import { ACCESS_SETTINGS } from './access-settings.ts';
 import { AUDIT_SETTINGS } from './audit-settings.ts';
 import { flagOf, type NodeConfig, type SettingKey } from './settings.ts';
 
-/** They ask for something of this machine that only a replica provides. */
+/** Settings for functions that only a replica provides. */
 const OF_REPLICAS: readonly SettingKey[] = [
-  // The API port leads to a replica, whose settings decide who gets in and what is audited.
+  // A worker's API port forwards to a replica, whose settings decide access and auditing.
   ...(Object.keys({ ...ACCESS_SETTINGS, ...AUDIT_SETTINGS }) as SettingKey[]),
   'apiAddress',
   'clusterName',
@@ -21,8 +24,9 @@ const OF_REPLICAS: readonly SettingKey[] = [
 const OF_TRUSTED: readonly SettingKey[] = ['ingress', 'ingressAccessLog', 'loadBalancer'];
 
 /**
- * Of the store, Raft and the controllers. Every node that may be promoted should have them, so they are no
- * fault. `--replicas-max` is not among them: it is why the node is a worker.
+ * Settings of the store, Raft and the controllers. Every worker that may be promoted should have
+ * them, so setting them is not a mistake. `--replicas-max` is not listed, because it is the reason
+ * why the node is a worker.
  */
 const AFTER_PROMOTION: readonly SettingKey[] = [
   'historyMib',

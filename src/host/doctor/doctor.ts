@@ -43,13 +43,13 @@ import { checkVolumes } from './volume-checks.ts';
 export type Diagnosis = Finding & { readonly check: string };
 
 const SEE_LOG = "read the node's log: journalctl -u skein";
-/** For health checks whose message has no remedy. */
+/** Remedies by the name of a health check, for checks whose message contains none. */
 const REMEDIES: Readonly<Record<string, string>> = {
   quorum: 'start or reconnect the other voters; if they are lost for good: skein recover',
   runtime: 'systemctl restart docker',
 };
 
-/** Runs all checks; invalid settings are the only finding. Never rejects. */
+/** Runs all checks. If the settings are invalid, that is the only finding. Never rejects. */
 export async function diagnose(
   settings: Promise<{
     readonly config: NodeConfig;
@@ -160,7 +160,8 @@ function evaluateNode({
   const own = health.flatMap(({ check, ok, detail }) =>
     detail ? fromMessage(ok ? 'warning' : 'error', detail, REMEDIES[check] ?? SEE_LOG) : [],
   );
-  // A worker without a replica knows nothing of the others, and must not advise their removal.
+  // A worker that reaches no replica knows nothing about the other nodes, so it must not advise
+  // removing them.
   if (role === 'worker' && health.some(({ check, ok }) => check === 'quorum' && !ok)) return own;
   const others = members
     .filter(({ connected, ready }) => !connected || ready !== 'True')

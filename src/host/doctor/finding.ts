@@ -6,21 +6,21 @@ export type Finding =
   | { readonly level: 'ok'; readonly detail: string }
   | { readonly level: 'warning' | 'error'; readonly detail: string; readonly remedy: string };
 
-/** A feature or speed is lost. */
+/** A finding for a problem that costs a feature or speed. */
 export const warning = (detail: string, remedy: string): Finding => ({
   level: 'warning',
   detail,
   remedy,
 });
 
-/** The node does not start, or does not work. */
+/** A finding for a problem that keeps the node from starting or working. */
 export const failure = (detail: string, remedy: string): Finding => ({
   level: 'error',
   detail,
   remedy,
 });
 
-/** The problems; without any, one finding that says `detail`. */
+/** Returns the entries of `problems` that are not false, or else one `ok` finding with `detail`. */
 export function orElse(problems: readonly (Finding | false)[], detail: string): Finding[] {
   const found = problems.filter((problem) => problem !== false);
   return found.length > 0 ? found : [{ level: 'ok', detail }];
@@ -34,7 +34,7 @@ export function fromMessage(level: 'warning' | 'error', message: string, remedy:
 
 export const isRoot = (): boolean => process.geteuid?.() === 0;
 
-/** For what only root can try. */
+/** The warning for a check that was skipped because it needs root. */
 export const notTried = (what: string): Finding =>
   warning(`not tried without root: ${what}`, 'run this again with sudo');
 

@@ -1,4 +1,4 @@
-/** Finds what other firewalls refuse of a node's traffic, and gives the commands that admit it. */
+/** Finds which of a node's traffic other firewalls block, and gives the commands that allow it. */
 
 import { networkInterfaces } from 'node:os';
 import { PROXY_PORTS } from '../../../agents/common/routing/ingress-services.ts';
@@ -21,13 +21,16 @@ import { type Finding, orElse, warning } from './finding.ts';
 
 export type FirewallSite = Pick<NodeConfig, 'apiPort' | 'meshPort' | 'advertiseAddress'> & {
   readonly podCidrs: readonly string[];
-  /** The other nodes; undefined unless this one runs. */
+  /** The other nodes. Undefined if the local node is not running. */
   readonly peers: readonly Pick<MemberStatus, 'node' | 'role' | 'addresses'>[] | undefined;
-  /** At a worker, whose `peers` are the replicas. Only the pod network joins workers. Default: none. */
+  /**
+   * Set only on a worker, whose `peers` are the replicas. Workers reach each other only through the
+   * pod network, so only the tunnel's port is checked for them. Default: none.
+   */
   readonly otherWorkers?: FirewallSite['peers'];
 };
 
-/** A rule that accepts. Ports may be a range: `80-90`. */
+/** A firewall rule that accepts traffic. Ports may be a range: `80-90`. */
 type Opening = {
   readonly from?: string;
   readonly to?: string;
@@ -36,21 +39,25 @@ type Opening = {
 
 type Need = {
   readonly what: string;
-  /** The need is unmet if one of these is refused. */
+  /** Example packets. The need is unmet if the firewall refuses any of them. */
   readonly samples: readonly Packet[];
   readonly openings: readonly Opening[];
-  /** A site may do without it, so it is named only beside another. */
+  /**
+   * An installation may do without this traffic, so it is reported only if the same firewall also
+   * blocks required traffic.
+   */
   readonly isOptional?: true;
 };
 
 const ANY_NODE = '<node>';
 
-/** Changes no rule. */
+/** Checks the host's firewalls against the traffic that the node needs. Changes no rule. */
 export async function checkFirewall(site: FirewallSite): Promise<Finding[]> {
   const unmet: { firewall: Firewall; need: Need }[] = [];
   for (const family of new Set(site.podCidrs.map(familyOf))) {
     for (const firewall of await readFirewalls(openNftables(), family)) {
-      // The node admits the pods there itself when it starts.
+      // The node is not running yet. When it starts, it allows the pods' traffic in Docker's
+      // forward chain itself.
       if (!site.peers && firewall.hook === 'forward' && firewall.chains.has('DOCKER-USER'))
         continue;
       for (const need of needsOf(site, family))
@@ -196,7 +203,10 @@ function firewalldOptions(firewall: Firewall, opening: Opening, site: FirewallSi
   return `${add}-rich-rule='rule family=${firewall.family.toLowerCase()} source address=${from} port port=${port} protocol=${protocol} accept'`;
 }
 
-/** firewalld's zone of the interface with the node's address; undefined if it is bound to none. */
+/**
+ * Returns the firewalld zone of the interface that has the node's address, or undefined if that
+ * interface is bound to no zone.
+ */
 function zoneOf({ chains }: Firewall, { advertiseAddress }: FirewallSite): string | undefined {
   const [device] =
     Object.entries(networkInterfaces()).find(([, own]) =>

@@ -1,6 +1,7 @@
 /**
- * Tries what a node asks of the kernel, in network namespaces that end with each attempt: a list of
- * modules would not show what is built in. A table that is refused is taken apart to name the cause.
+ * Tries out the kernel features that a node needs, each in a temporary network namespace. A list of
+ * modules would not do, since it omits features that are built into the kernel. If the kernel
+ * refuses an nftables table, its expressions are tried one by one to name the missing part.
  */
 
 import { release } from 'node:os';
@@ -14,13 +15,16 @@ import type { RuleSample } from './rule-samples.ts';
 /** Runs a command in a new network namespace. Resolves with its error, if it fails. */
 export type Attempt = (command: readonly string[], input?: string) => Promise<string | undefined>;
 
-/** A part of the kernel: a module, or in capitals an option of its build. */
+/** A part of the kernel: a module, or (in capitals) a build option. */
 type KernelPart = {
-  /** `*` stands for the table's family, as the names of modules have it. */
+  /** `*` stands for the table's family, spelled as in module names (see FAMILIES). */
   readonly name: string;
-  /** Matches a script that needs it. */
+  /** Matches an nftables script that needs this part. */
   readonly usedBy: RegExp;
-  /** A chain that needs nothing else. A rule outside a base chain needs no type of chain. */
+  /**
+   * The body of a test chain that needs this part and no other. Most are plain rules without a
+   * hook, so that they do not depend on a chain type as well.
+   */
   readonly chain: string;
 };
 
@@ -31,7 +35,7 @@ const FAMILIES: Readonly<Record<NftTable['family'], string>> = {
   netdev: 'netdev',
 };
 
-/** All other expressions are part of nf_tables. */
+/** The parts that can be missing separately. All other expressions belong to nf_tables itself. */
 const PARTS: readonly KernelPart[] = [
   { name: 'nft_chain_nat', usedBy: /type nat hook/, chain: 'type nat hook output priority 0' },
   {
@@ -54,7 +58,7 @@ const LINKS = [
 ];
 
 const NFT = ['nft', '-f', '-'];
-/** An attempt may load modules, which takes an emulated machine long. */
+/** An attempt may load kernel modules, which takes a long time on an emulated machine. */
 const ATTEMPT_DEADLINE_MS = 180_000;
 
 const inNamespace: Attempt = (command, input = '') =>
@@ -97,7 +101,8 @@ async function missingParts({ table, script }: RuleSample, attempt: Attempt): Pr
     (await attempt(NFT, `table ${family} probe {\nchain one {\n${chain};\n}\n}\n`)) !== undefined;
   const family = FAMILIES[table.family];
   if (await lacks('accept', 'ip')) return ['nf_tables'];
-  // A family is known by its chains: a table without one can be made in any.
+  // An empty table can be created even in a family that the kernel lacks. Only a base chain shows
+  // whether the family is supported.
   const hook = table.family === 'netdev' ? 'ingress device "lo"' : 'input';
   if (await lacks(`type filter hook ${hook} priority 0`)) {
     return [`CONFIG_NF_TABLES_${family.toUpperCase()}`];

@@ -16,7 +16,7 @@ export type DiskFacts = {
   readonly freeMib: number;
   readonly totalMib: number;
   readonly isMemory: boolean;
-  /** Median of a 4 KiB write with fdatasync. */
+  /** The median duration of a 4 KiB write with fdatasync. */
   readonly syncMs: number;
 };
 
@@ -52,7 +52,10 @@ export async function checkCgroups(base = '/sys/fs/cgroup'): Promise<Finding[]> 
   );
 }
 
-/** Synchronous, so that nothing comes between a cgroup's creation and its removal. */
+/**
+ * Creates and removes a cgroup in each hierarchy. Synchronous, so that no other code runs between
+ * the creation and the removal.
+ */
 function tryCgroups(hierarchies: readonly string[]): Finding[] {
   if (!isRoot()) return [notTried('making a cgroup')];
   for (const hierarchy of hierarchies) {
@@ -77,7 +80,10 @@ export function isClockSynchronized(): boolean {
   return ![TIME_ERROR, -1].includes(adjtimex(Buffer.alloc(TIMEX_BYTES)));
 }
 
-/** Certificates, tokens and CronJobs depend on the wall clock. */
+/**
+ * Warns if the clock is not synchronized, or differs from that of another member. Certificates,
+ * tokens and CronJobs depend on the wall clock.
+ */
 export function evaluateClock(isSynchronized: boolean, members: readonly MemberClock[]): Finding[] {
   const remedy = `${installCommand(['systemd-timesyncd'])} && timedatectl set-ntp true`;
   const skewed = members.filter(({ aheadMs }) => Math.abs(aheadMs) > SKEW_MS_MAX);

@@ -12,11 +12,11 @@ import { portProblems } from '../free-ports.ts';
 import { managedLinks, NETWORK_MANAGER_DROP_IN } from '../network-manager.ts';
 import { type Finding, fromMessage, orElse, warning } from './finding.ts';
 
-/** The ports of a node that does not run. */
+/** Checks that the node's ports are free. For use while the node is not running. */
 export async function checkFreePorts(config: NodeConfig): Promise<Finding[]> {
   const problems = await portProblems(config);
   const taken = await listeningPorts(config.advertiseAddress);
-  // The tunnel of a stopped node keeps its port.
+  // The tunnel device outlives a stopped node and keeps the VXLAN port, which is no conflict.
   const hasTunnel = (await readInterfaces()).some(({ ifname }) => ifname.startsWith(DEVICE_PREFIX));
   return orElse(
     [
@@ -32,7 +32,7 @@ export async function checkFreePorts(config: NodeConfig): Promise<Finding[]> {
   );
 }
 
-/** Asks NetworkManager. */
+/** Warns if NetworkManager reports that it configures any of the node's links. */
 export async function checkNetworkManager(): Promise<Finding[]> {
   const links = await managedLinks();
   return orElse(
@@ -58,7 +58,7 @@ export function evaluateRoutes(
   return orElse(overlaps, `no network of the host overlaps ${cidrs.join(', ')}`);
 }
 
-/** The node's name and address, and the name servers behind the cluster's DNS. */
+/** Checks the node's name and address, and the upstream name servers of the cluster's DNS. */
 export async function checkNames(
   config: Pick<NodeConfig, 'nodeName' | 'advertiseAddress' | 'resolvConf'>,
 ): Promise<Finding[]> {

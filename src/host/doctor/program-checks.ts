@@ -12,7 +12,7 @@ import { type Finding, failure, orElse, warning } from './finding.ts';
 import { tryProgram } from './try-program.ts';
 import { checkWireguard } from './wireguard-checks.ts';
 
-/** By the name of program and package. `flag` prints the version. */
+/** Keyed by the program's name, which is also that of its package. `flag` prints the version. */
 const OPTIONAL_PROGRAMS = {
   unbound: { flag: '-V', use: "the cluster's DNS" },
   keepalived: { flag: '--version', use: 'address pools and --api-address' },
@@ -20,14 +20,18 @@ const OPTIONAL_PROGRAMS = {
   tar: { flag: '--version', use: 'image volumes, backups of volumes and charts' },
 } as const;
 
-/** What daemons, watchdogs and sandboxes run. */
+/** The busybox applets that daemons, watchdogs and pod sandboxes run. */
 const APPLETS = ['mkfifo', 'mount', 'mv', 'setsid', 'sh', 'sleep', 'umount', 'usleep'];
 
-/** Beside its version, a program prints the `parts` that it was built with. */
+/**
+ * The minimum version of each program, and the build features (`parts`) that it needs. Each pattern
+ * finds the feature in the program's version output.
+ */
 const BUILDS = {
-  // 1.13 has brought infra-keep-probing; aliases are a response policy zone, which respip serves.
+  // infra-keep-probing needs 1.13. DNS aliases are written as a response policy zone, which needs
+  // the respip module.
   unbound: { least: [1, 13], parts: { respip: /^Linked modules:.* respip\b/m } },
-  // 2.6 has brought fd-hard-limit.
+  // fd-hard-limit needs 2.6.
   haproxy: {
     least: [2, 6],
     parts: { Lua: /\s\+LUA\s/, OpenSSL: /\s\+OPENSSL\s/, threads: /\s\+THREAD\s/ },
@@ -36,7 +40,7 @@ const BUILDS = {
 
 type Versioned = keyof typeof BUILDS;
 
-/** A fault of a required program is an error; all else is a warning. */
+/** A problem with a required program is an error. All other problems are warnings. */
 export async function checkPrograms(config: NodeConfig): Promise<Finding[]> {
   const required = await missingPrerequisites(config);
   const findings = await Promise.all([
@@ -67,7 +71,7 @@ async function tryBusybox(): Promise<Finding[]> {
   return lacks(`${path} needs shared libraries, so the sandbox of no pod can start`);
 }
 
-/** The operation VERSION of the CNI specification. */
+/** Runs a CNI plugin with the operation VERSION, and checks that it supports our version. */
 async function tryPlugin(type: string, directories: readonly string[]): Promise<Finding[]> {
   const path = await findPlugin(type, directories).catch(() => undefined);
   if (path === undefined) return [];
@@ -91,14 +95,15 @@ async function tryOptional(
   const trial = await tryProgram(program, [flag]);
   if (trial.kind === 'missing')
     return [warning(`missing: the program "${program}", for ${use}`, installCommand([program]))];
-  // An Unbound without this flag fails with its usage, which names its version as well.
+  // An Unbound that lacks the version flag fails and prints its usage. That text contains the
+  // version too, so the output is evaluated even after a failure.
   if (isVersioned(program)) return evaluateBuild(program, trial.said);
   if (trial.kind === 'ran') return [];
   const problem = `${program} does not run, which breaks ${use}: ${trial.complaint}`;
   return [warning(problem, `reinstall ${program}`)];
 }
 
-/** `said` is what the program prints about itself. Pure. */
+/** Checks a program's version and build features. `said` is its version output. Pure. */
 export function evaluateBuild(program: Versioned, said: string): Finding[] {
   const { least, parts } = BUILDS[program];
   const use = OPTIONAL_PROGRAMS[program].use;

@@ -32,7 +32,7 @@ export type RuleSample = {
   readonly table: NftTable;
   /** What does not work without the table. */
   readonly feature: string;
-  /** False if the node's settings do without it. */
+  /** False if the node does not use the table with its current settings. */
   readonly isNeeded: boolean;
   /** Creates the table, in the syntax of nft(8). */
   readonly script: string;
@@ -43,14 +43,17 @@ export type SampleOptions = Pick<
   'networkPolicy' | 'podNetworkEncryption' | 'clusterDns' | 'apiAddress' | 'loadBalancerAddresses'
 > & { readonly families: readonly IpFamily[] };
 
-/** Ranges for documentation; no packet meets these rules. */
+/** Address ranges reserved for documentation. No real packet passes through the sample rules. */
 const PODS = { IPv4: '192.0.2.0/24', IPv6: '2001:db8:1::/64' } as const;
 const SERVICES = { IPv4: '198.51.100.0/24', IPv6: '2001:db8:2::/112' } as const;
 const HOSTS = { IPv4: '203.0.113.0/24', IPv6: '2001:db8:3::/64' } as const;
 /** The only device of a new network namespace. */
 const DEVICE = 'lo';
 
-/** Returns the samples for a cluster of `families`; the proxy's for both in any case. */
+/**
+ * Returns the samples for a cluster with the IP `families`. The Service proxy's table is always
+ * sampled for both families.
+ */
 export function ruleSamples(options: SampleOptions): RuleSample[] {
   const { families, networkPolicy } = options;
   const clusterCidrs = families.map((family) => PODS[family]);

@@ -1,4 +1,4 @@
-/** Tells of SELinux and AppArmor where they confine the node or its programs. The evaluation is pure. */
+/** Reports where SELinux or AppArmor confines the node or its programs. The evaluation is pure. */
 
 import { readFile } from 'node:fs/promises';
 import { basename } from 'node:path';
@@ -8,15 +8,18 @@ import { nodeProcess } from '../node-process.ts';
 import { type Finding, failure, isRoot, notTried, orElse, warning } from './finding.ts';
 
 export type SecurityFacts = {
-  /** Undefined if it is off. `context` is that of the running node. */
+  /** Undefined if SELinux is off. `context` is the security context of the running node. */
   readonly seLinux?: { readonly isEnforcing: boolean; readonly context: string | undefined };
-  /** Undefined if it is off. `profiles` is the kernel's list; undefined if it cannot be read. */
+  /**
+   * Undefined if AppArmor is off. `profiles` is the kernel's list of loaded profiles, or undefined
+   * if that list cannot be read.
+   */
   readonly appArmor?: { readonly hasParser: boolean; readonly profiles: string | undefined };
 };
 
 /**
- * What the stock profiles of these programs break: none allows the files of a node. Those of `wg` and
- * `unbound` allow what a node does.
+ * For each program, the feature that its stock AppArmor profile breaks by denying access to the
+ * node's files. The profiles of `wg` and `unbound` allow what a node does, so they are not listed.
  */
 const CONFINED: Readonly<Record<string, string>> = {
   busybox: "the node's daemons",
@@ -27,10 +30,13 @@ const CONFINED: Readonly<Record<string, string>> = {
   unshare: 'replicated volumes, backups, charts and git',
 };
 
-/** From these domains HAProxy, Unbound and keepalived do not change to their own, confined ones. */
+/**
+ * SELinux domains from which HAProxy, Unbound and keepalived start without a transition to their
+ * own, confined domains.
+ */
 const UNCONFINED = ['unconfined_service_t', 'unconfined_t'];
 
-/** Changes nothing. */
+/** Reads the state of SELinux and AppArmor, and evaluates it. Changes nothing. */
 export async function checkSecurity(dataDir: string): Promise<Finding[]> {
   const read = (path: string) => readFile(path, 'utf8').catch(() => undefined);
   const enforce = await read('/sys/fs/selinux/enforce');

@@ -1,4 +1,7 @@
-/** Valid settings that this node cannot obey, in the words with which its start warns of them. */
+/**
+ * Finds valid settings that this node cannot apply. The warnings have the same text as those that
+ * the node logs at its start.
+ */
 
 import { podsWithoutAddress } from '../../settings/node-settings.ts';
 import { reserveProblems } from '../../settings/reserve-problems.ts';
@@ -9,11 +12,14 @@ import { type Finding, fromMessage } from './finding.ts';
 type NodeFacts = {
   readonly clusterCidrs: readonly string[];
   readonly isWorker: boolean;
-  /** The health checks of the running node, which the check `node` shows. */
+  /**
+   * The health checks of the running node. The doctor's check `node` already shows them, so their
+   * messages are not repeated here.
+   */
   readonly health: readonly { readonly detail?: string | undefined }[];
 };
 
-/** Returns no finding for settings that are all obeyed. */
+/** Returns no finding if all settings take effect. */
 export async function checkSettings(
   config: NodeConfig,
   given: ReadonlySet<SettingKey>,
@@ -28,7 +34,8 @@ export async function checkSettings(
     .filter((text) => text !== undefined)
     .filter((text) => !health.some(({ detail }) => detail?.includes(text)))
     .map((text) => fromMessage('warning', text, 'remove it'));
-  // A node that may be promoted should keep these, so there is nothing to mend.
+  // A worker that may be promoted to a replica should keep the settings that only take effect then.
+  // So they are reported as `ok`, not as a warning.
   const dormant = isWorker ? dormantSettings(given) : undefined;
   return dormant === undefined ? findings : [...findings, { level: 'ok', detail: dormant }];
 }

@@ -1,4 +1,7 @@
-/** Runs a program with harmless arguments: one that is there may lack a library, or be for another machine. */
+/**
+ * Runs a program with harmless arguments. Finding the file is not enough: the program may lack a
+ * library, or be built for another kind of machine.
+ */
 
 import { type CommandOptions, runCommand } from '../../lib/linux/command.ts';
 import { maybeFindProgram } from '../../lib/linux/find-program.ts';
@@ -8,7 +11,7 @@ export type Trial =
   | { readonly kind: 'missing' }
   /** `said` is its standard output. */
   | { readonly kind: 'ran'; readonly said: string }
-  /** `complaint` is the first line of `said`, its standard error. */
+  /** `said` is the program's standard error, and `complaint` is the first line of that. */
   | { readonly kind: 'failed'; readonly complaint: string; readonly said: string };
 
 /** `program` is a name or a path. Never rejects. */

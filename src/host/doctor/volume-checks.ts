@@ -1,4 +1,7 @@
-/** Tries the programs and devices of replicated volumes. A node works without them, so all are warnings. */
+/**
+ * Tries the programs and devices that replicated volumes need. A node works without them, so every
+ * problem is only a warning.
+ */
 
 import { open } from 'node:fs/promises';
 import {
@@ -32,7 +35,10 @@ export async function checkVolumes(): Promise<Finding[]> {
   return [...findings.filter(({ level }) => level !== 'ok'), untried];
 }
 
-/** A missing device is among the prerequisites. */
+/**
+ * Returns why the device cannot be opened, if so. A device that does not exist is not reported
+ * here, because `missingPrerequisites` reports it.
+ */
 async function whyNotOpened([path, module]: [string, string]): Promise<string[]> {
   try {
     await (await open(path, 'r+')).close();
@@ -45,7 +51,7 @@ async function whyNotOpened([path, module]: [string, string]): Promise<string[]>
   }
 }
 
-/** Each of `missing` reads `problem: remedy`. Pure. */
+/** Turns texts of the form `problem: remedy` into findings. Pure. */
 export function evaluateVolumeSupport(missing: readonly string[]): Finding[] {
   const findings = missing.map((text) => {
     const [, problem, remedy = ''] = /^(.*): (.*)$/s.exec(text) ?? [];

@@ -1,4 +1,7 @@
-/** Makes a WireGuard device and loads a key as a node does. Any node needs that once one is behind NAT. */
+/**
+ * Creates a WireGuard device and loads a key, as a node does. Every node needs WireGuard as soon as
+ * any node of the cluster is behind NAT.
+ */
 
 import { randomBytes } from 'node:crypto';
 import { KEY_PIPE } from '../../../agents/node/network/wireguard/device.ts';
@@ -11,16 +14,19 @@ import { complaintOf, type Finding, isRoot, notTried, warning } from './finding.
 export type WireguardParts = {
   readonly hasTools: boolean;
   readonly hasDevice: boolean;
-  /** Why the device did not take a key, if so. */
+  /** Why loading the key into the device failed. Undefined if it did not fail. */
   readonly refusal?: string | undefined;
 };
 
 const NEEDED_FOR = 'nodes behind NAT and --pod-network-encryption';
 const NO_DEVICE = 'no device';
-/** It may load the module, which takes an emulated machine long. */
+/** The trial may load the kernel module, which takes a long time on an emulated machine. */
 const DEADLINE_MS = 180_000;
 
-/** The namespaces take the device, wireguard-go and its socket with them. Standard input has the key. */
+/**
+ * Options of unshare. SCRIPT runs in new namespaces, so that the device, wireguard-go and its
+ * socket disappear when it ends. SCRIPT reads the private key from standard input.
+ */
 const NAMESPACES = ['--net', '--mount', '--pid', '--kill-child'];
 const SCRIPT = `mount -n -t tmpfs probe /run || exit
 if ! ip link add probe type wireguard 2> /dev/null; then
@@ -49,7 +55,7 @@ export async function checkWireguard(): Promise<Finding[]> {
   }
 }
 
-/** Pure. */
+/** Turns the result of the trial into findings. Pure. */
 export function evaluateWireguard({ hasTools, hasDevice, refusal }: WireguardParts): Finding[] {
   const missing = (what: string, from: string) =>
     warning(`missing: ${what}, for ${NEEDED_FOR}`, installCommand([from]));

@@ -1,4 +1,4 @@
-/** Edits the text of a kubeconfig; other entries, comments and line endings stay. Pure. */
+/** Edits the text of a kubeconfig. Other entries, comments and line endings are preserved. Pure. */
 
 import { isDeepStrictEqual } from 'node:util';
 import { Document, isSeq } from 'yaml';
@@ -17,10 +17,13 @@ export type OwnContext = { readonly name: string; readonly authority: string };
 
 export type AddedContext = OwnContext & { readonly text: string; readonly isCurrent: boolean };
 
-/** A new kubeconfig, and the certificates (PEM) by which former CAs signed later ones. */
+/**
+ * A newly issued kubeconfig. `links` are the cross-signed certificates (PEM), with which the
+ * cluster's former CAs signed later CAs.
+ */
 export type FreshKubeconfig = { readonly text: string; readonly links: readonly string[] };
 
-/** The context of a fleet's site. `user` names the entry that the hub's context has too. */
+/** The context of a fleet's site. `user` is the user entry that the hub's context also uses. */
 type SiteContext = { readonly name: string; readonly user: string; readonly cluster: Fields };
 
 type Part = (typeof PARTS)[number];
@@ -35,9 +38,9 @@ const CURRENT = 'current-context';
 const EMPTY = 'apiVersion: v1\nkind: Config\n';
 
 /**
- * Adds the only context of `ours` to `present`, or renews it. A name that others use gets a suffix.
- * The context becomes the current one if there is none, or with `use`. Throws an Error if `present`
- * is no kubeconfig.
+ * Adds the only context of the kubeconfig `ours` to the kubeconfig `present`, or renews it there.
+ * If other entries already use its name, the name gets a suffix. The context becomes the current
+ * one if there is none, or if `use` is true. Throws an Error if `present` is not a kubeconfig.
  */
 export function addContext(present: string, ours: string, use: boolean): AddedContext {
   const file = new KubeconfigText(present);
@@ -46,7 +49,7 @@ export function addContext(present: string, ours: string, use: boolean): AddedCo
   const authority = String(cluster[AUTHORITY]);
   const name = chooseName(file, { name: String(wanted), authority });
   const user = userOf(name);
-  // A namespace or a proxy that the user has set stays.
+  // Keep the fields that the user has added, such as a namespace or a proxy.
   file.put('cluster', name, { ...file.find('cluster', name), ...cluster });
   file.put('user', user, users?.[0]?.user ?? {});
   file.put('context', name, { ...file.find('context', name), cluster: name, user });
@@ -55,8 +58,9 @@ export function addContext(present: string, ours: string, use: boolean): AddedCo
 }
 
 /**
- * Gives the context the certificates of `fresh`; its server and all else stay. Undefined if it is
- * gone or has other credentials by now. Throws like `addContext`.
+ * Replaces the certificates of the context `own` with those of `fresh`, and keeps its server and
+ * all other fields. Returns undefined if the context is gone or now has other credentials. Throws
+ * like `addContext`.
  */
 export function renewContext(
   present: string,
@@ -97,8 +101,8 @@ export function removeContext(present: string, own: OwnContext): string {
 }
 
 /**
- * Adds or renews the contexts of sites. If a name is in use for something else, it is returned as
- * `taken`, and the text stays. Throws like `addContext`.
+ * Adds or renews the contexts of sites. If the kubeconfig uses a site's name for something else,
+ * that name is returned as `taken` and the text is unchanged. Throws like `addContext`.
  */
 export function putSiteContexts(
   present: string,
@@ -124,7 +128,8 @@ function isTaken(file: KubeconfigText, { name, user, cluster }: SiteContext): bo
   const [old, context] = [file.find('cluster', name), file.find('context', name)];
   if (context && (context['cluster'] !== name || context['user'] !== user)) return true;
   if (old === undefined) return false;
-  // A hub that has moved keeps its CA, and one with a new CA its address.
+  // Either match identifies the hub: a hub that has moved keeps its CA, and a hub with a new CA
+  // keeps its address.
   const isSameHub =
     old['server'] === cluster['server'] ||
     (AUTHORITY in old && isSameAuthority(old[AUTHORITY], cluster[AUTHORITY]));
@@ -133,7 +138,10 @@ function isTaken(file: KubeconfigText, { name, user, cluster }: SiteContext): bo
 
 const userOf = (context: string): string => `${context}-admin`;
 
-/** The first of `name`, `name-2`, ... that is ours; otherwise the first that is free. */
+/**
+ * Returns the first of `name`, `name-2`, ... that already refers to this cluster, or else the first
+ * that is unused.
+ */
 function chooseName(file: KubeconfigText, { name, authority }: OwnContext): string {
   const length = 2 + PARTS.flatMap((part) => file.value[`${part}s`] ?? []).length;
   const names = Array.from({ length }, (_, index) => (index > 0 ? `${name}-${index + 1}` : name));
@@ -200,7 +208,8 @@ class KubeconfigText {
       const text = before + document.toString(style) + after;
       if (isDeepStrictEqual(readYaml(text), this.value)) return text;
     } catch {
-      // An alias has lost its anchor. The values matter more than the comments.
+      // An edit has removed the anchor of a YAML alias. Write the plain values instead, and accept
+      // that the comments are lost.
     }
     return new Document(this.value, { schema: KUBERNETES_YAML }).toString(style);
   }

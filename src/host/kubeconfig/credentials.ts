@@ -16,7 +16,10 @@ function keysOf(bundle: unknown): KeyObject[] {
   return pems.map((pem) => new X509Certificate(pem).publicKey);
 }
 
-/** True if two bundles share a key, as before and after the CA was extended or a second one added. */
+/**
+ * True if two CA bundles share a public key. That holds for a cluster's bundles before and after
+ * its CA was extended or a second CA was added.
+ */
 export function isSameAuthority(one: unknown, other: unknown): boolean {
   try {
     return one === other || keysOf(one).some((key) => keysOf(other).some((its) => its.equals(key)));
@@ -26,8 +29,10 @@ export function isSameAuthority(one: unknown, other: unknown): boolean {
 }
 
 /**
- * True if the user entry `present` has a certificate like that of `fresh`, expired or not, and its
- * key. Otherwise anybody who can create a file at a recorded path would be handed a new key.
+ * True if the user entry `present` may be renewed with `fresh`. Its certificate, expired or not,
+ * must have the same subject and be signed by one of `issuers`, and the entry must hold the
+ * matching private key. Without this check, anybody who can create a file at a recorded path would
+ * be handed a new key.
  */
 export function isPredecessor(
   present: Fields,
@@ -47,8 +52,9 @@ export function isPredecessor(
 }
 
 /**
- * Returns the keys of the cluster's bundle `present`, and those of the bundle `recorded` that have
- * signed one of `links` (PEM): the others are of a cluster that this machine has left.
+ * Returns the public keys of this cluster's current and former CAs: all keys of the bundle
+ * `present`, and the keys of the bundle `recorded` that have signed one of the cross-signed
+ * certificates `links` (PEM). Other recorded keys belong to a cluster that this machine has left.
  */
 export function ownIssuers(
   present: string,

@@ -16,7 +16,10 @@ import {
   renewContext,
 } from './contexts.ts';
 
-/** `path` leads into the directory that `name` had when it was opened, whatever is renamed since. */
+/**
+ * A file whose directory is held open. `path` keeps pointing into that directory, even if parts of
+ * the original path `name` are renamed or replaced.
+ */
 type PinnedFile = AsyncDisposable & { readonly name: string; readonly path: string };
 
 const { O_DIRECTORY, O_NOFOLLOW, O_NONBLOCK, O_RDONLY, O_RDWR } = constants;
@@ -32,8 +35,8 @@ export function addToKubeconfig(path: string, text: string, use = true): Promise
 }
 
 /**
- * Renews the context of an existing file, whose mode stays; see renewContext. Resolves with its
- * `certificate-authority-data` if it was renewed. Rejects like addToKubeconfig.
+ * Renews the context in an existing file and keeps the file's mode; see renewContext. Resolves with
+ * the context's `certificate-authority-data` if it was renewed. Rejects like addToKubeconfig.
  */
 export async function renewInKubeconfig(
   path: string,
@@ -51,7 +54,10 @@ export async function removeFromKubeconfig(path: string, own: OwnContext): Promi
     await changeKubeconfig(path, (present) => ({ text: removeContext(present, own) }));
 }
 
-/** Replaces the file's text with that of `edit`, and returns its result. Rejects like addToKubeconfig. */
+/**
+ * Replaces the file's text with the `text` that `edit` returns, and resolves with the result of
+ * `edit`. Rejects like addToKubeconfig.
+ */
 export async function changeKubeconfig<T extends { readonly text: string }>(
   path: string,
   edit: (present: string) => T,
@@ -78,9 +84,11 @@ export async function changeKubeconfig<T extends { readonly text: string }>(
 }
 
 /**
- * Root also works in directories of others. Who put a link in place of one between the read and
- * the write could have root read an administrator's file, and write the new key into their own.
- * Only Linux can name an open directory; no node runs elsewhere, so users change their own files.
+ * Opens the directory of `name`, and returns a path that goes through the open descriptor.
+ * Root also edits files in other users' directories. A user who replaced such a directory with a
+ * symbolic link between the read and the write could make root read an administrator's file, and
+ * write the new key into the user's own file. Only Linux has paths for open directories. No node
+ * runs on other systems, so users there only change their own files.
  */
 async function pin(name: string): Promise<PinnedFile> {
   const directory = await fs.open(dirname(name), O_RDONLY | O_DIRECTORY);
@@ -89,13 +97,16 @@ async function pin(name: string): Promise<PinnedFile> {
   return { name, path, [Symbol.asyncDispose]: () => directory.close() };
 }
 
-/** Opens for writing, since a rename would also replace a read-only file. */
+/**
+ * Reads the file, but opens it for writing too, so that a read-only file is refused. The later
+ * rename would replace it regardless of its mode.
+ */
 async function readWritable(file: string): Promise<{ text: string; stats?: Stats }> {
   if (!existsSync(file)) return { text: '' };
   if (!(await fs.stat(file)).isFile()) throw new Error('it is no regular file');
   await using handle = await fs.open(file, O_RDWR | O_NOFOLLOW | O_NONBLOCK);
   const text = decodeCharacters(await handle.readFile());
-  // Also in comments: they are written back.
+  // Refuse undecodable bytes even in YAML comments, because the comments are written back.
   refuseUndecoded(text);
   return { text, stats: await handle.stat() };
 }
@@ -124,7 +135,8 @@ async function replace(
     await handle.writeFile(text);
     if (former && former.uid !== process.geteuid?.()) await handle.chown(former.uid, former.gid);
     if (former && keepsMode) {
-      // A user's rights may not suffice for the group. Another group must not get its access.
+      // The user may lack the right to set the file's former group. In that case drop the group's
+      // permissions, so that a different group does not gain access.
       await handle.chown(-1, former.gid).catch(() => {});
       const hasGroup = (await handle.stat()).gid === former.gid;
       await handle.chmod(former.mode & (hasGroup ? 0o666 : 0o606));

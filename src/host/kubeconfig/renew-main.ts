@@ -1,6 +1,7 @@
 /**
- * The process that renews the written contexts for a node. Its arguments are the data directory and
- * the CA's cross-signed certificates, its input a fresh kubeconfig; it prints a line for each failure.
+ * The process that a node starts to renew the contexts that Skein has written. Its arguments are
+ * the data directory and the CA's cross-signed certificates. It reads a fresh kubeconfig from
+ * standard input, and prints a line for each failure.
  */
 
 import { text } from 'node:stream/consumers';

@@ -19,7 +19,10 @@ export type MergedContext = {
   readonly isCurrent: boolean;
 };
 
-/** Merges the kubeconfig `text`, and records that in the data directory. Rejects with config-invalid. */
+/**
+ * Merges the kubeconfig `text` into the user's `~/.kube/config`, and records that in the data
+ * directory. Rejects with config-invalid.
+ */
 export async function mergeForUser(dataDir: string, text: string): Promise<MergedContext> {
   const user = sudoUser();
   // sudo sets HOME to root's, unless it is told to keep the environment.
@@ -33,7 +36,7 @@ export async function mergeForUser(dataDir: string, text: string): Promise<Merge
   return { path, name, isCurrent };
 }
 
-/** The same for a named file, where the context becomes the current one. */
+/** Like `mergeForUser`, but for a file that the user named. The context becomes the current one. */
 export async function mergeIntoFile(dataDir: string, file: string, text: string): Promise<void> {
   const path = resolve(file);
   const { name, authority } = await addToKubeconfig(path, text);
@@ -54,7 +57,8 @@ export async function renewWrittenContexts(
     try {
       const renewed = await asUser(user, () => renewInKubeconfig(path, fresh, context));
       const authority = renewed ?? context.authority;
-      // A home directory may be mounted again; a named file that is gone was temporary.
+      // If the file is missing, keep the record for a home directory, which may be mounted again
+      // later. Forget a missing file that the user named: it was temporary.
       if (existsSync(path)) await noteWritten(dataDir, { ...context, authority });
       else if (isNamedFile) await forgetWritten(dataDir, context);
     } catch (error) {
@@ -77,7 +81,10 @@ export async function removeMergedContexts(dataDir: string): Promise<string[]> {
   return failures;
 }
 
-/** With the user's rights new files are theirs, and their links cannot lead to files of root. */
+/**
+ * Runs `work` with the effective ids of `user`. New files then belong to that user, and the user's
+ * symbolic links give no access to root's files.
+ */
 async function asUser<T>(user: FileOwner | undefined, work: () => Promise<T>): Promise<T> {
   if (user === undefined) return work();
   const [gid = 0, groups = []] = [process.getegid?.(), process.getgroups?.()];

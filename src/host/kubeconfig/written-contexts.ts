@@ -8,11 +8,11 @@ import type { OwnContext } from './contexts.ts';
 
 export type WrittenContext = OwnContext & {
   readonly path: string;
-  /** The user behind sudo, with whose rights the file is changed. */
+  /** The user who invoked sudo. The file is changed with this user's rights. */
   readonly user?: FileOwner;
   /** The file was named with `--file`: `reset` and `uninstall` leave it alone. */
   readonly isNamedFile?: true;
-  /** Wall time. Release 0.3.0 did not note it. */
+  /** Wall-clock time. Absent in records of release 0.3.0. */
   readonly writtenAtMs?: number;
 };
 
@@ -23,12 +23,12 @@ export function readWrittenContexts(dataDir: string): Promise<readonly WrittenCo
     .catch(() => []);
 }
 
-/** Notes `context` as written now, in place of an earlier note of it. */
+/** Records `context` as written now, replacing any earlier record of it. */
 export async function noteWritten(dataDir: string, context: WrittenContext): Promise<void> {
   await replace(dataDir, context, [{ ...context, writtenAtMs: Date.now() }]);
 }
 
-/** Removes the note of `context`. */
+/** Removes the record of `context`. */
 export function forgetWritten(dataDir: string, context: WrittenContext): Promise<void> {
   return replace(dataDir, context, []);
 }

@@ -31,9 +31,12 @@ export type ShutdownComponents = {
 
 export const SYSTEMD: Init = { inhibit: inhibitShutdown, isSystemStopping, extendStopTimeout };
 
-/** logind waits this much longer than the node, which so releases its lock itself. */
+/**
+ * logind's delay is this much longer than the drain's limit, so that the node releases its lock
+ * before logind gives up.
+ */
 const LOCK_MARGIN_MS = 5_000;
-/** For the stop of the node after the drain: the unit's TimeoutStopSec. */
+/** The time that the node gets to stop after the drain. Equals the unit's TimeoutStopSec. */
 const STOP_MS = 40_000;
 
 export class GracefulShutdown {
@@ -42,12 +45,12 @@ export class GracefulShutdown {
   readonly #stopping = new AbortController();
   readonly #init: Init | undefined;
   readonly #inhibitor: Inhibitor | undefined;
-  /** Drains and their cancellations, one after the other. */
+  /** A promise chain that runs drains and their cancellations one after the other. */
   #steps = Promise.resolve();
   #isDrained = false;
   #isMachineStopping = false;
 
-  /** Takes the lock. A `limitMs` of 0 turns everything off. */
+  /** Takes logind's delay lock. A `limitMs` of 0 turns graceful shutdown off. */
   constructor(components: ShutdownComponents, limitMs: number) {
     this.#components = components;
     this.#limitMs = limitMs;
@@ -59,8 +62,8 @@ export class GracefulShutdown {
   }
 
   /**
-   * For a node that was told to stop: if the whole machine does, resolves when the node is drained;
-   * otherwise at once. Never rejects.
+   * Called when the node is told to stop. If the whole machine is shutting down, resolves once the
+   * node is drained; otherwise resolves at once. Never rejects.
    */
   async drainIfMachineStops(): Promise<void> {
     const init = this.#init;
@@ -72,12 +75,15 @@ export class GracefulShutdown {
     ]);
   }
 
-  /** Releases the lock, and gives up a drain. */
+  /** Releases the delay lock, and aborts a drain in progress. */
   stop(): void {
     this.#stopping.abort();
   }
 
-  /** For a node that has stopped: unmounts its volumes if the whole machine stops. Never rejects. */
+  /**
+   * Called after the node has stopped. Unmounts its volumes if the whole machine is shutting down.
+   * Never rejects.
+   */
   async finish(): Promise<void> {
     if (!this.#isMachineStopping) return;
     await this.#components.volumes.unmount().catch(this.#warning('volumes stay mounted'));
@@ -86,7 +92,7 @@ export class GracefulShutdown {
   #follow(isPreparing: boolean): Promise<void> {
     this.#steps = this.#steps.then(async () => {
       if (isPreparing === this.#isDrained || this.#stopping.signal.aborted) return;
-      // Once systemd stops units, logind's word no longer counts.
+      // Once systemd is stopping units, ignore logind's report that no shutdown is being prepared.
       if (!isPreparing && (await this.#isSystemStopping())) return;
       this.#isDrained = isPreparing;
       if (isPreparing) await this.#drain();

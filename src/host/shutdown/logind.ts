@@ -16,7 +16,7 @@ export type InhibitorComponents = {
   readonly clock: Clock;
   readonly random: Random;
   readonly log: Logger;
-  /** Gets whether logind prepares a shutdown, at the start and whenever that may have changed. */
+  /** Called with logind's PreparingForShutdown, at the start and whenever it may have changed. */
   readonly onPreparing: (isPreparing: boolean) => void;
 };
 
@@ -35,12 +35,18 @@ const MANAGER = [
   'org.freedesktop.login1.Manager',
 ];
 const MATCH = `type='signal',interface='org.freedesktop.login1.Manager',member='PrepareForShutdown'`;
-/** The last file by name wins, and unattended-upgrades has one with 30 s. */
+/**
+ * Of logind's drop-ins, the last by name wins. `zz-` sorts after the drop-in of
+ * unattended-upgrades, which sets 30 s.
+ */
 const DROP_IN = '/run/systemd/logind.conf.d/zz-skein.conf';
 const RETRY = { initialMs: 1_000, maxMs: 300_000 };
-/** A missed cancellation would leave the node drained for good. */
+/**
+ * While a shutdown is being prepared, logind is also polled at this interval. A missed cancellation
+ * would otherwise leave the node drained forever.
+ */
 const PREPARING_POLL_MS = 5_000;
-/** logind does not confirm a reload. */
+/** logind does not confirm a reload, so its setting is polled until the new value appears. */
 const RELOAD_POLL_MS = 250;
 const RELOAD_MS_MAX = 5_000;
 const ERROR_CHARACTERS_MAX = 500;
@@ -74,20 +80,26 @@ export function inhibitShutdown(
   };
 }
 
-/** Gives logind its own delay back. Rejects with command-failed. */
+/** Removes our drop-in, so that logind's own delay applies again. Rejects with command-failed. */
 export async function removeInhibitDelay(): Promise<void> {
   if (!existsSync(DROP_IN)) return;
   await rm(DROP_IN);
   await reloadLogind();
 }
 
-/** `cat` ends when this process does, and the lock with it. */
+/**
+ * Takes the lock, which lasts as long as `cat` runs. `cat` reads a pipe from this process, so the
+ * lock is released when this process ends.
+ */
 function startLock(): RunningProgram {
   const lock = ['--what=shutdown', '--mode=delay', '--who=Skein', '--why=Stopping pods'];
   return startHelper('systemd-inhibit', [...lock, 'cat']);
 }
 
-/** Its first line counts as news too: a shutdown may have begun before it listened. */
+/**
+ * Starts `busctl monitor`, and reads PreparingForShutdown whenever it prints anything. That
+ * includes its first line, since a shutdown may have begun before the monitor was listening.
+ */
 function startMonitor(
   { clock, log, onPreparing }: InhibitorComponents,
   signal: AbortSignal,

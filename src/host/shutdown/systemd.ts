@@ -1,4 +1,4 @@
-/** What a shutdown needs of the service manager. systemctl reaches it without D-Bus. */
+/** The calls to systemd that a shutdown needs. systemctl reaches systemd even without D-Bus. */
 
 import { runCommand } from '../../lib/linux/command.ts';
 

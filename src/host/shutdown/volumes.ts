@@ -1,4 +1,7 @@
-/** Replicated volumes at a shutdown. systemd would unmount them after the network has gone, and hang. */
+/**
+ * Handles replicated volumes at a shutdown. Left to systemd, they would be unmounted after the
+ * network is down, and the unmount would hang.
+ */
 
 import { globSync } from 'node:fs';
 import { setTimeout as delay } from 'node:timers/promises';
@@ -7,11 +10,14 @@ import { RUN_DIRECTORY } from '../../../agents/node/common/replicated-prerequisi
 export type ShutdownVolumes = {
   /** Gives the cluster time to close the volumes of ended pods, so that they need no fail-over. */
   untilClosed(signal: AbortSignal): Promise<void>;
-  /** Flushes and unmounts the rest. Only after the agents have stopped, which would mount them again. */
+  /**
+   * Flushes and unmounts the remaining volumes. Call it only after the node agents have stopped, or
+   * they would mount the volumes again.
+   */
   unmount(): Promise<void>;
 };
 
-/** The volume of a pod that stays is never closed. */
+/** Limits the wait, because the volume of a pod that keeps running is never closed. */
 const CLOSE_MS_MAX = 10_000;
 const POLL_MS = 100;
 
