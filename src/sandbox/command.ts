@@ -10,7 +10,10 @@ import { startJanitor } from './janitor.ts';
 /** The signals that end a sandbox. */
 export const ENDINGS = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const;
 
-/** The variable by which the janitor knows the command's descendants. It is no setting. */
+/**
+ * The environment variable by which the janitor (janitor.ts) finds the command's descendants. It is
+ * not a Skein setting.
+ */
 const MARK = '_SKEIN_SANDBOX_RUN';
 /**
  * Prints the pids of the processes in which MARK has the value `$1`. A Linux container may have no ps,
@@ -20,10 +23,10 @@ const FIND_MARKED =
   process.platform === 'linux'
     ? `grep -lsxzF -- "${MARK}=$1" /proc/[0-9]*/environ | cut -d/ -f3`
     : `ps xeww | value="$1" awk 'index($0 " ", " ${MARK}=" ENVIRON["value"] " ") { print $1 }'`;
-/** The later rounds find what was forked during the first. */
+/** Kills in three rounds, to catch processes that were forked during an earlier round. */
 const KILL_MARKED = `for _ in 1 2 3; do kill -KILL $(${FIND_MARKED}); done`;
 
-/** As a shell reports a death by this signal. */
+/** The exit code that a shell reports for a process killed by this signal. */
 export const codeOf = (signal: NodeJS.Signals): number => 128 + constants.signals[signal];
 
 /**
@@ -38,7 +41,8 @@ export async function runWithKubeconfig(
   try {
     const env = { ...process.env, KUBECONFIG: kubeconfig, [MARK]: kubeconfig };
     const child = spawn(program, args, { env, stdio: 'inherit' });
-    // A terminal sends Ctrl-C to the child too, and many programs skip their cleanup at a second.
+    // Do not forward SIGINT on a terminal, which sends Ctrl-C to the child too. Many programs skip
+    // their cleanup at a second SIGINT.
     const passed = ENDINGS.filter((name) => name !== 'SIGINT' || !isatty(0));
     for (const name of passed) process.on(name, () => child.kill(name));
     const [code, killer] = await once(child, 'exit');

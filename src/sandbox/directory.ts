@@ -1,4 +1,7 @@
-/** The directory of a sandbox, which ends with its processes, and the search for running sandboxes. */
+/**
+ * Creates a sandbox's directory, which is deleted when its processes end, and finds running
+ * sandboxes.
+ */
 
 import { lstat, mkdtemp, readdir } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -10,9 +13,9 @@ import { startJanitor } from './janitor.ts';
 
 export type SandboxDirectory = {
   readonly path: string;
-  /** The directory exists as long as any process has this open. */
+  /** The janitor's pipe. The directory exists as long as any process has this pipe open. */
   readonly hold: Writable;
-  /** Resolves when it is deleted. The replicas must have ended. */
+  /** Resolves when the directory is deleted. The replicas must have ended first. */
   remove(): Promise<void>;
 };
 
@@ -23,12 +26,15 @@ export type FoundSandbox = {
 };
 
 const PREFIX = 'skein-sandbox-';
-/** So that the path of a replica's control socket fits into the 103 bytes of macOS. */
+/** The longest TMPDIR for which a replica's control socket path fits macOS's limit of 103 bytes. */
 const PARENT_BYTES_MAX = 64;
 
 export const kubeconfigIn = (directory: string): string => join(directory, 'kubeconfig');
 
-/** Makes one that only this user can enter. Rejects with config-invalid if TMPDIR is unfit. */
+/**
+ * Creates a sandbox directory that only this user can enter. Rejects with config-invalid if TMPDIR
+ * is too long or cannot be used.
+ */
 export async function createDirectory(): Promise<SandboxDirectory> {
   const parent = resolve(tmpdir());
   const unfit = (why: string) =>
@@ -53,8 +59,8 @@ export async function findSandboxes(kubeconfig = ''): Promise<FoundSandbox[]> {
 }
 
 /**
- * The one that `kubeconfig` names, or if it names no sandbox, the only one. Throws config-invalid if
- * the named one has ended, or if there is a choice.
+ * Returns the sandbox that `kubeconfig` names or, if it names none, the only running sandbox.
+ * Throws config-invalid if the named sandbox has ended, or if several run and none is named.
  */
 export function chooseSandbox(
   found: readonly FoundSandbox[],
@@ -89,7 +95,8 @@ function directoriesOf(kubeconfig: string): string[] {
 
 async function observe(directory: string): Promise<FoundSandbox[]> {
   try {
-    // Anybody can make a directory of such a name, and answer with a kubeconfig of their own.
+    // Check the owner: another user could create a directory with such a name, and answer with a
+    // kubeconfig of their own.
     const stats = await lstat(directory);
     if (!stats.isDirectory() || stats.uid !== process.getuid?.()) return [];
     const { isReady } = await readControl<{ isReady: boolean }>(directory, '/ready');

@@ -1,4 +1,7 @@
-/** The one port of a sandbox's API and console, which outlives each replica. */
+/**
+ * The single port of a sandbox's API and console. It forwards to a running replica, so it keeps
+ * working when a replica is killed.
+ */
 
 import { once } from 'node:events';
 import { type AddressInfo, connect, createServer, type Server, type Socket } from 'node:net';

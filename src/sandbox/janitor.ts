@@ -5,7 +5,7 @@ import { once } from 'node:events';
 import type { Writable } from 'node:stream';
 
 export type Janitor = {
-  /** The janitor waits as long as any process has this open. */
+  /** A pipe to the janitor, which waits as long as any process has the pipe open. */
   readonly hold: Writable;
   /** Closes this process's `hold`, and resolves when the cleanup is done. */
   finish(): Promise<void>;

@@ -6,7 +6,7 @@ import type { SettingKey } from '../settings/settings.ts';
 import { LOOPBACK } from './front.ts';
 
 export type ReplicaPlan = {
-  /** Its Node. The address leads nowhere. */
+  /** The replica's simulated Node, whose address is not routed anywhere. */
   readonly node: HollowSpec;
   readonly dataDir: string;
   readonly apiPort: number;
@@ -19,10 +19,10 @@ export type StartOrder = { readonly token?: string };
 export const REPLICA_NUMBERS = [1, 2, 3] as const;
 export const PORTS_PER_REPLICA = 2;
 export const NO_CONTAINERS = 'no container runs in a sandbox: its pods are simulated';
-/** As in a lab. A real cluster's default is 300. */
+/** The default toleration of pods for a lost node, as in a lab. A real cluster's default is 300. */
 export const TOLERATION_SECONDS = 2;
 
-/** Those of the launcher, and the way to programs. */
+/** The variables that a replica inherits: PATH, and those that the `skein` launcher sets. */
 const INHERITED = ['PATH', 'NODE_COMPILE_CACHE', 'MALLOC_ARENA_MAX', 'UV_THREADPOOL_SIZE'];
 
 /** Replica `n` of the sandbox in `directory`, whose ports start at `firstPort`. */

@@ -10,7 +10,7 @@ import { SkeinError } from '../lib/errors.ts';
 import { LOOPBACK, listen } from './front.ts';
 
 const PORT_MIN = 12_000;
-/** The NodePorts of a real node on this machine start above. */
+/** The NodePort range of a real node on this machine starts just above this port. */
 const PORT_MAX = 29_999;
 const ATTEMPTS_MAX = 100;
 

@@ -1,6 +1,6 @@
 /**
- * The process of a sandbox's replica. Its argument is its plan as JSON. It starts at a `StartOrder`
- * by IPC, answers when it is up, and runs until it is killed or the channel closes.
+ * The process of a sandbox's replica. Its argument is its `ReplicaPlan` as JSON. It waits for a
+ * `StartOrder` over IPC, reports when it is up, and runs until it is killed or the channel closes.
  */
 
 import { EventEmitter, once } from 'node:events';
@@ -15,7 +15,7 @@ import { startConsensusThread } from '../node/consensus-thread.ts';
 import { StopList } from '../node/stop-list.ts';
 import { type ReplicaPlan, type StartOrder, settingsOf } from './plan.ts';
 
-/** The group has the build of a checkout's console too. */
+/** Kills the whole process group, which in a checkout also includes the console's build. */
 const end = () => process.kill(-process.pid, 'SIGKILL');
 process.once('disconnect', end);
 if (!process.connected) end();
@@ -24,11 +24,12 @@ const plan = JSON.parse(process.argv[2] ?? '') as ReplicaPlan;
 const ordered = once(process, 'message') as Promise<[StartOrder]>;
 const logBindings = { node: plan.node.name };
 const log = createLogger('info', logBindings);
-// First: the thread loads its modules in parallel.
+// Start the consensus thread first, so that it loads its modules while this thread loads its own.
 const thread = startConsensusThread({ log, logLevel: 'info', logBindings });
 
 await start().catch(fail);
-// Node would save compiled code at an orderly exit only, and the next replica can use it.
+// Node saves compiled code only at an orderly exit, and this process is killed. Save the code now,
+// so that the next replica can use it.
 flushCompileCache();
 process.send?.({ kind: 'up' });
 

@@ -9,7 +9,7 @@ import { environmentOf, type ReplicaPlan, type StartOrder } from './plan.ts';
 export type ReplicaProcess = {
   /** Resolves with the reason when the process has ended. */
   readonly ended: Promise<string>;
-  /** Resolves when its API listens. Rejects with command-failed if it ends before. */
+  /** Resolves when the replica's API listens. Rejects with command-failed if it exits first. */
   start(order: StartOrder): Promise<void>;
   /** Sends SIGKILL, and resolves when it has ended. */
   kill(): Promise<void>;
@@ -42,7 +42,7 @@ export function launchReplica(plan: ReplicaPlan, hold: Writable): ReplicaProcess
   return {
     ended,
     async start(order) {
-      // `ended` reports a process that has gone.
+      // Ignore a failure to send: if the process is gone, `ended` reports that.
       child.send(order, () => {});
       const why = await Promise.race([up.promise, ended]);
       if (why === undefined) return;

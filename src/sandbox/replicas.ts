@@ -25,7 +25,10 @@ export type ReplicaState = {
 };
 
 const FOUNDER = 'node1';
-/** With fewer, the others would slow the founder by loading their code at the same time. */
+/**
+ * With at least this many cores, all replicas are launched at once. With fewer, the others would
+ * slow the first replica down by loading their code at the same time.
+ */
 const CORES_FOR_ALL = 6;
 const STATUS_MS = 2000;
 const ELECTION_MS = 10_000;
@@ -35,18 +38,18 @@ export class Replicas {
   readonly #directory: SandboxDirectory;
   readonly #report: (line: string) => void;
   readonly #running = new Map<ReplicaPlan, ReplicaProcess>();
-  /** Those whose API listens, the oldest first. */
+  /** The replicas whose API listens, in the order in which they came up. */
   readonly #up = new Set<ReplicaPlan>();
   #plans: readonly ReplicaPlan[] = [];
   #isStopped = false;
 
-  /** `report` is told of a replica that ends by itself. */
+  /** `report` is called with a message when a replica exits without having been killed. */
   constructor(directory: SandboxDirectory, report: (line: string) => void) {
     this.#directory = directory;
     this.#report = report;
   }
 
-  /** Creates a cluster of one. Resolves with a kubeconfig for `server` when its API answers. */
+  /** Creates a one-node cluster. Resolves with a kubeconfig for `server` when its API answers. */
   async create(server: string): Promise<string> {
     const firstPort = await findFreePorts(REPLICA_NUMBERS.length * PORTS_PER_REPLICA);
     this.#plans = REPLICA_NUMBERS.map((n) => planReplica(this.#directory.path, n, firstPort));
@@ -68,7 +71,10 @@ export class Replicas {
     }
   }
 
-  /** The API that has been up longest. A login code is known only to the replica that made it. */
+  /**
+   * Returns the replica that has been up longest. All connections go to the same replica, because a
+   * login code is known only to the replica that issued it.
+   */
   upstream(): Upstream | undefined {
     const [first] = this.#up;
     return first && { host: LOOPBACK, port: first.apiPort };
@@ -108,7 +114,10 @@ export class Replicas {
     await running.kill();
   }
 
-  /** Starts the node, or without a name all, unless they run. Resolves with those that it started. */
+  /**
+   * Starts the named node, or all nodes without a name, skipping those that already run. Resolves
+   * with the names of the nodes that it started.
+   */
   async start(name: string | undefined): Promise<string[]> {
     const plans = name === undefined ? this.#plans : [this.#named(name)];
     const down = plans.filter((plan) => !this.#running.has(plan));

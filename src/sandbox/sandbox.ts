@@ -25,15 +25,18 @@ export type SandboxStatus = Sandbox & { readonly nodes: readonly ReplicaState[] 
 export type Killed = { readonly killed: string; readonly leader?: string };
 
 export type SandboxOptions = {
-  /** Ends the start, which then rejects with aborted. */
+  /** Aborts the start, which then rejects with the code `aborted`. */
   readonly signal: AbortSignal;
   readonly report: (line: string) => void;
 };
 
-/** A pod is refused until its account exists. */
+/** The sandbox is not ready before this service account exists: pods are refused without it. */
 const DEFAULT_ACCOUNT = '/api/v1/namespaces/default/serviceaccounts/default';
 
-/** Calls `use` when a new sandbox is ready. Settles as that does, once nothing is left. */
+/**
+ * Starts a sandbox, and calls `use` when it is ready. Settles with the outcome of `use`, after the
+ * sandbox has been removed.
+ */
 export async function withSandbox<T>(
   { signal, report }: SandboxOptions,
   use: (sandbox: Sandbox) => Promise<T>,
@@ -65,7 +68,7 @@ export async function withSandbox<T>(
   return await use(ready);
 }
 
-/** Commands ask nothing but `/ready` of a sandbox that is starting. */
+/** The routes of the control socket. Commands call only `/ready` while the sandbox is starting. */
 function routesOf(ready: () => Sandbox | undefined, replicas: Replicas): ControlRoutes {
   const named = (node: unknown) => (node === undefined ? undefined : String(node));
   return {

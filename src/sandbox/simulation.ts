@@ -1,4 +1,4 @@
-/** Offers the hollow agent to a replica in place of its node agents. */
+/** Gives a replica the hollow agent, which only simulates pods, in place of its node agents. */
 
 import { nodeAgent } from '../../agents/node/common/node-agent.ts';
 import type { PodsAgent } from '../../agents/node/pods/pods-agent.ts';
@@ -16,7 +16,7 @@ const AGENT = { name: 'hollow', manager: 'skein-pods', component: 'kubelet' };
 const refuse = () => Promise.reject(new SkeinError('runtime-failed', NO_CONTAINERS));
 const ignore = (): void => {};
 
-/** The rest of a pod agent, on a machine without containers. */
+/** Stubs for the pod agent's other methods, since a sandbox has no containers. */
 const WITHOUT_CONTAINERS: Omit<PodsAgent, 'name' | 'start' | 'stop'> = {
   streams: { logs: refuse, exec: refuse, attach: refuse, portForward: refuse },
   ...{ details: refuse, shutDown: refuse, cancelShutdown: ignore, isShuttingDown: () => false },
@@ -42,7 +42,8 @@ export function simulationOf(node: HollowSpec): Simulation {
         addresses: { withdraw: async () => {}, resume: ignore },
       };
     },
-    // Before the connection is upgraded: `kubectl port-forward` would wait for a first client.
+    // Refuse before the connection is upgraded. Otherwise `kubectl port-forward` would wait for its
+    // first client before it showed the error.
     streamsFor: () => Promise.reject(badRequest(NO_CONTAINERS)),
   };
 }
