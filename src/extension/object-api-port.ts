@@ -24,8 +24,8 @@ type Grant = Writer & { readonly authorizer: Authorizer };
 type Named = Target & { readonly name: string };
 
 /**
- * Manifest files and Bundles share this field manager, so that an object that moves from one to the
- * other keeps no fields of its former source.
+ * Manifest files, Bundles and GitRepositories share this field manager, so that an object that
+ * moves from one to another keeps no fields of its former source.
  */
 const FIELD_MANAGER = 'skein-manifests';
 /**
@@ -161,8 +161,10 @@ async function applyOrReplace(
   { verbs, context, target }: { verbs: ApiVerbs; context: RequestContext; target: Named },
   body: object,
 ) {
-  // Only manifests and Bundles set `isManifest`. The apply that repairs a chart's drift leaves out
-  // the fields that it cedes to other managers, and does not mean to drop them.
+  // With `isManifest`, a field that `body` omits is removed in more cases than in an ordinary apply
+  // (see api/apply/claims.ts). That suits manifest files, Bundles and GitRepositories. It is false
+  // for the repair of a chart, which writes as Helm's field manager: a repair omits the fields that
+  // other managers own, and does not mean to remove them.
   const isManifest = context.fieldManager === FIELD_MANAGER;
   const apply = (body: object) =>
     verbs.patch(context, target, { type: 'apply', body, force: true, isManifest });

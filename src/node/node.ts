@@ -115,7 +115,8 @@ export async function startNode(config: NodeConfig, options: StartOptions): Prom
   let ending: Promise<void> | undefined;
   const onFatal = (error: Error): void => {
     ending ??= maybeSaveRefusal(shared, config.dataDir, error).then(failed.resolve);
-    // Abort a start in progress: no agent may start on data that was refused as an older copy.
+    // Abort a start in progress: no agent may start on data that was refused as an older copy, or
+    // because its log has diverged from the cluster's.
     if (hasCode(error, 'rolled-back')) refusal.abort(error);
   };
   let started: Started;

@@ -86,8 +86,8 @@ function whyBusy({ nodes, care }: Claim, { holds, down }: Situation): Refusal | 
     // A repair does not wait for a hold on a node that is down. The version that the repair
     // replaces may be the reason why that node does not return.
     if (isOver || (care === 'repair' && down.has(node))) return false;
-    // This includes holds that stop neither a vote nor copies: a drain takes away room for pods,
-    // and a shifted clock can open a maintenance window.
+    // This includes the holds of NodeChaos faults that stop neither a vote nor copies: `drain`
+    // takes away room for pods, and `clock-shift` can make a maintenance window appear to be open.
     if (claimed.has(node) || care === 'routine') return true;
     return care === 'repair' && holder.kind !== 'NodeChaos';
   });

@@ -11,8 +11,8 @@ export class Stopwatch {
   }
 
   /**
-   * Returns how long `isTrue` has held, or 0 if it is false. If it has only now become true, the
-   * measurement starts at `earlierMs`.
+   * Returns how long `isTrue` has held, or 0 if it is false. If it has only now become true, it
+   * counts as having held for `earlierMs` already.
    */
   elapsedMs(isTrue: boolean, earlierMs = 0): number {
     const nowMs = this.#clock.monotonicMs();

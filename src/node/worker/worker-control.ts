@@ -37,8 +37,9 @@ export type WorkerControlComponents = {
 
 const STATUS_DEADLINE_MS = 3000;
 /**
- * The replica gives up its cluster check a little before this deadline, and the `skein` command a
- * little after it.
+ * How long `skein status --check` waits for the worker's home (the replica that it is connected
+ * to). The home gives up a little earlier (OVERVIEW_DEADLINE_MS in diagnostics/outages.ts), and the
+ * `skein` command a little later (PROBING_DEADLINE_MS in cli/why-commands.ts).
  */
 const CHECK_DEADLINE_MS = 62_000;
 const LEAVE_DEADLINE_MS = 30_000;
