@@ -21,8 +21,9 @@ const SYSTEMD_STEP = 'waiting for systemd to start Docker, the network and the s
 const LOG_LINES = 10;
 
 /**
- * Resolves when the node answers. Rejects with command-failed when its process has ended, with
- * deadline-exceeded when its progress has, and with aborted. Stops nothing.
+ * Resolves when the node answers on its control socket. Rejects with command-failed if the node's
+ * process ends, with deadline-exceeded if the start stops making progress, and with aborted if
+ * `signal` fires. Never stops the service.
  */
 export async function awaitService(wait: ServiceWait): Promise<void> {
   const { dataDir, started, signal } = wait;

@@ -15,10 +15,12 @@ import { addRestoreCommand } from './restore-command.ts';
  * Deadline for the first byte: the node waits for a leader, and derives a key from the passphrase.
  */
 const BEGIN_DEADLINE_MS = 30_000;
-/** An unknown verb may be the file of the released spelling, `skein backup <file>`. */
+/**
+ * Printed after an unknown subcommand. Releases up to 0.5.0 used `skein backup <file>`, so the
+ * unknown word may be meant as a file name.
+ */
 const CREATE_HINT = 'To write a backup to a file: skein backup create <file>\n';
 
-/** Adds the commands to `program`. */
 export function addBackupCommands(program: Command): void {
   addBackup(program);
   addRestoreCommand(program);

@@ -27,10 +27,13 @@ export function withKubeconfig(command: Command): Command {
 }
 
 /**
- * True if the command is to go through kubectl: by its flags, or because there is a kubeconfig and no
- * node to ask. A stopped node is one to ask, as the kubeconfig may be another cluster's. With
- * `isOfThisNode`, `~/.kube/config` does not count: scripts learn from the failure that no node runs.
- * `flags` are for a command that has them under other names.
+ * True if the command should go through kubectl instead of the control socket: either
+ * `--kubeconfig` or `--context` is given, or the user has a kubeconfig and this machine has no
+ * node. A stopped node still counts as a node, because the kubeconfig may belong to another
+ * cluster.
+ *
+ * With `isOfThisNode`, `~/.kube/config` is ignored, because scripts rely on the command failing
+ * when no node runs here. Pass `flags` for a command that has these flags under other names.
  */
 export function usesKubeconfig(
   command: Command,
@@ -73,7 +76,10 @@ export async function apiOf(flags: KubeconfigFlags): Promise<ApiClient> {
   return (await import('./api/connect.ts')).connect(flags);
 }
 
-/** For what needs kubectl's own logic, such as the short names of kinds. Rejects like `askApi`. */
+/**
+ * Runs kubectl, for requests that need its own logic, such as the short names of kinds. Rejects
+ * like `askApi`.
+ */
 export async function askKubectl(
   call: KubeconfigFlags & { readonly input?: string },
   ...args: string[]
@@ -132,11 +138,16 @@ export async function contextNamespace(flags: KubeconfigFlags): Promise<string> 
 function urlOf(site: string | undefined, path: string, query: Query): string {
   const url = `/skein/v1/${path}?${new URLSearchParams(query)}`.replace(/\?$/, '');
   if (site === undefined) return url;
-  // With --site, only a command that is said to be for the hub gets the user's flags.
+  // "at the hub" makes pasteable.ts add the user's `--kubeconfig` and `--context` to the advice.
+  // With --site it leaves them out of other kubectl commands, since those flags select the hub.
   return sitePath(checkSiteName(site, 'at the hub, kubectl get sites lists them')) + url;
 }
 
-/** The package creates the directory empty. A user who may not list it cannot ask its node either. */
+/**
+ * Tells whether `dataDir` holds a node. An empty directory does not, since the package creates it
+ * empty. `denied` means that this user may not list the directory, and so cannot reach a node's
+ * socket in it either.
+ */
 export function inspectDataDir(dataDir: string): 'node' | 'none' | 'denied' {
   try {
     return readdirSync(dataDir).length > 0 ? 'node' : 'none';

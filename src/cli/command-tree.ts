@@ -4,7 +4,10 @@ import type { Command, Option } from 'commander';
 
 export type ScannedWords = {
   readonly operands: readonly string[];
-  /** The known flags in their order. A flag that takes no value, or lacks it, has none. */
+  /**
+   * The known flags in the order typed. `value` is undefined if the flag takes no value, or if its
+   * value is missing.
+   */
   readonly flags: readonly { readonly option: Option; readonly value: string | undefined }[];
 };
 
@@ -27,7 +30,7 @@ export function findOption(command: Command, flag: string): Option | undefined {
   return command.options.find(({ long, short }) => flag === long || flag === short);
 }
 
-/** Separates the words after a command's name. Unknown flags are left out. */
+/** Splits the words after a command's name into operands and flags. Unknown flags are left out. */
 export function scanWords(command: Command, words: readonly string[]): ScannedWords {
   const operands: string[] = [];
   const flags: ScannedWords['flags'][number][] = [];

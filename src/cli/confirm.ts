@@ -4,8 +4,8 @@ import { SkeinError } from '../lib/errors.ts';
 import { sayAside } from './output.ts';
 
 /**
- * Precedes a loss of data, unless a command was given `--yes`. Prints the consequences, and rejects
- * with aborted unless the user types yes at a terminal.
+ * Asks for confirmation before data is deleted; callers skip it for `--yes`. Prints the
+ * consequences, and rejects with aborted unless the user types yes at a terminal.
  */
 export async function askToGoOn(consequences: readonly string[]): Promise<void> {
   sayAside(consequences.join('\n'));

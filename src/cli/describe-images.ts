@@ -21,7 +21,10 @@ export type ImagesReport = {
 type Row = { readonly name: string; readonly id: string; sizeBytes: number; nodes: string[] };
 
 const ID_LENGTH = 12;
-/** The tag with the digest of an image that did not come from a registry. */
+/**
+ * Matches the tag `:sha256-<digest>`, which holds the digest of an image that did not come from a
+ * registry.
+ */
 const DIGEST_TAG = /:sha256-([0-9a-f]{64})$/;
 
 /** The report with only the pinned images of each node. */

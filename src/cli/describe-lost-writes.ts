@@ -19,7 +19,10 @@ const IN_CLUSTER = {
   unchanged: 'as before the recovery',
   changed: 'written since the recovery',
 } as const;
-/** Other objects need these to exist; a StatefulSet would make empty claims. */
+/**
+ * The resources whose manifests are printed first, because other objects depend on them. A
+ * StatefulSet that is applied before its claims would create empty ones.
+ */
 const FIRST = [
   'namespaces',
   'customresourcedefinitions.apiextensions.k8s.io',
@@ -53,7 +56,7 @@ export function describeKeptWrites(files: readonly KeptWrites[], all: boolean): 
   return files.map((file) => describe(file).join('\n')).join('\n\n');
 }
 
-/** One line, in which integers of 64 bits are exact. */
+/** Returns the writes as one line of JSON, in which 64-bit integers keep their exact value. */
 export function toJson(writes: readonly KeptWrite[]): string {
   const shown = writes.map(({ encrypted: _, ...write }) => write);
   return `${atOnce(stringifyJsonInSteps({ writes: shown }))}\n`;
@@ -90,7 +93,10 @@ export function manifestsOf(writes: readonly KeptWrite[]): { yaml: string; remar
   return { yaml: documents.join(''), remarks };
 }
 
-/** Made anew, such a volume would have another uid, and its nodes would replace their copies. */
+/**
+ * True for a replicated volume that the cluster does not have. Recreated from its manifest, the
+ * volume would get a new uid, and its nodes would replace their copies of the data.
+ */
 function isUnknownReplicated({ resource, inCluster, object }: KeptWrite): boolean {
   if (inCluster !== 'absent') return false;
   if (resource !== 'persistentvolumes') return resource === 'replicatedvolumes.skein.io';
@@ -98,9 +104,12 @@ function isUnknownReplicated({ resource, inCluster, object }: KeptWrite): boolea
 }
 
 /**
- * Lets a claim and its volume find each other by name. The claim gets a new uid, so a volume with
- * the former one would be released, and its data deleted. So would the copies that a Node has
- * registered, if their volumes were lost.
+ * Removes the fields that tie an object to the former uid of a claim or volume, since a recreated
+ * object gets a new uid. A claim and its PersistentVolume then bind by name. A volume that kept the
+ * claim's former uid would be released, and its data deleted.
+ *
+ * A Node loses the annotations that register its copies of replicated volumes, because a registered
+ * copy would be deleted too if its volume was lost.
  */
 function unbound(resource: string, object: Manifest): Manifest & { readonly spec?: unknown } {
   if (resource === 'nodes' && object.metadata?.annotations) {

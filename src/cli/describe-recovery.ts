@@ -3,7 +3,10 @@
 import type { RecoveryPlan } from '../recovery/recover.ts';
 import type { DataDirReport } from '../recovery/verify.ts';
 
-/** One behind NAT never answers. */
+/**
+ * Printed whenever a witness votes, even if it did not answer: a running witness behind NAT never
+ * answers the check.
+ */
 const WITNESS_CAUTION =
   'If the witness still runs, start this node instead: it may have writes that this node lacks.';
 

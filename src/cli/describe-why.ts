@@ -1,4 +1,7 @@
-/** The answers of `skein why` for a terminal. They quote messages of users' programs. */
+/**
+ * Formats the answers of `skein why` for a terminal. The answers quote messages of users' programs,
+ * so control characters are escaped.
+ */
 
 import type {
   Explanation,
@@ -52,7 +55,10 @@ export function countUnobserved(count: number): string {
   return `${count} ${count === 1 ? 'object' : 'objects'} could not be observed`;
 }
 
-/** JSON that is safe to print: `JSON.stringify` leaves the C1 controls as they are. */
+/**
+ * Returns JSON that is safe to print to a terminal. `JSON.stringify` alone does not escape the C1
+ * control characters.
+ */
 export function toJson(answer: object): string {
   return escapeControls(JSON.stringify(answer));
 }
@@ -91,7 +97,7 @@ function print(lines: readonly string[]): string {
   return lines.map(escapeAllButTabs).join('\n');
 }
 
-/** Makes the text of others safe for a terminal. */
+/** Escapes control characters, so that untrusted text is safe to print to a terminal. */
 export function escapeControls(text: string): string {
   return text.replace(
     UNPRINTABLE,
@@ -99,7 +105,7 @@ export function escapeControls(text: string): string {
   );
 }
 
-/** For a line that may be a container's output, in which tabs indent stack traces. */
+/** As `escapeControls`, but keeps tabs: a container's output uses them to indent stack traces. */
 export function escapeAllButTabs(line: string): string {
   return line.split('\t').map(escapeControls).join('\t');
 }

@@ -20,7 +20,7 @@ export function describeStatus(status: CheckedStatus): string {
     member.role,
     member.leader ? 'leader' : '',
     member.connected ? 'yes' : 'no',
-    // Without a quorum nobody records that a node has failed.
+    // Without a quorum nobody can record that a node has failed, so Ready may be stale.
     member.ready === 'True' && !member.connected && !status.quorum ? 'Unknown' : member.ready,
     // Omit the peer id at its end, which has a column of its own.
     member.addresses[0]?.replace(/\/p2p\/[^/]+$/, ''),
@@ -57,7 +57,7 @@ export function describeStatus(status: CheckedStatus): string {
 
 function describeStore({ objects, bytes, quotaBytes, oldestRevision }: NodeStatusReport['store']) {
   const mib = (value: number) => (value / 1024 ** 2).toFixed(1);
-  // A worker without a replica knows only its own part.
+  // A worker has no replica of the store: it knows only the objects that it holds, and no quota.
   if (quotaBytes === 0) return `${objects} objects, ${mib(bytes)} MiB`;
   return `${objects} objects, ${mib(bytes)} of ${mib(quotaBytes)} MiB (changes since revision ${oldestRevision} are at hand)`;
 }

@@ -27,11 +27,10 @@ const SPREAD_DEADLINE_MS = 3_600_000;
 
 type Listing = { readonly output: string; readonly pinned?: boolean };
 type Loading = { readonly dataDir: string; readonly allNodes?: boolean };
-/** A worker, and a node of release 0.4.0, sends no `images`. */
+/** The answer to an upload. It lacks `images` if it comes from a worker or from release 0.4.0. */
 type Uploaded = Pick<LoadedArchive, 'names'> &
   Partial<LoadedArchive> & { readonly warning?: string };
 
-/** Adds the commands to `program`. */
 export function addImageCommands(program: Command): void {
   const image = program
     .command('image')

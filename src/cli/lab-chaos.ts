@@ -126,7 +126,10 @@ async function run(options: Options): Promise<void> {
   process.exitCode = passed(verdict) ? 0 : 1;
 }
 
-/** Every host must vote, or the loss of one would prove nothing. */
+/**
+ * Returns the number of nodes. Only sizes at which every host is a voter are allowed, since the
+ * loss of a host without a vote would prove nothing.
+ */
 function countNodes({ witness, nodes = witness ? '2' : '3' }: Options): number {
   if ((witness ? ['2', '4'] : ['3', '5']).includes(nodes)) return Number(nodes);
   const text = `--nodes: expected 3 or 5, or with --witness 2 or 4, got ${nodes}`;

@@ -26,7 +26,7 @@ export type UpFlags = {
   cluster?: FurtherCluster[];
 };
 
-/** Adds all of them but `--name` to `command`. */
+/** Adds the flags of `UpFlags`, except `--name`, to `command`. */
 export function withUpFlags(command: Command): Command {
   return command
     .option('--nodes <n>', 'number of hosts, 1 to 50', wholeNumber, 3)
@@ -99,7 +99,10 @@ export function upOptionsOf(flags: UpFlags): Omit<LabUpOptions, 'report'> {
   };
 }
 
-/** Returns a warning for each variable with a node's setting, since the lab's nodes inherit none. */
+/**
+ * Returns a warning for each environment variable that holds a node setting, since a lab's nodes do
+ * not inherit these variables.
+ */
 export function ignoredVariables(environment: NodeJS.ProcessEnv): string[] {
   return SETTING_KEYS.filter((key) => environment[variableOf(key)]).map(
     (key) =>

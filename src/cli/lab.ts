@@ -31,7 +31,7 @@ export function addLabCommands(program: Command): void {
     )
     .enablePositionalOptions()
     .hook('preAction', (_lab, command) => {
-      // A plan is only shown.
+      // `lab chaos --plan` only prints the schedule, so it needs no root.
       if (command.getOptionValue('plan') !== true) needRoot();
     });
   addLifeCommands(lab);
@@ -41,7 +41,7 @@ export function addLabCommands(program: Command): void {
   addChaosCommand(lab);
 }
 
-/** Every command of a lab goes into its hosts or changes them. Throws prerequisite-missing. */
+/** Throws prerequisite-missing without root, which a lab command needs to enter or change hosts. */
 function needRoot(): void {
   if (process.getuid?.() === 0) return;
   throw new SkeinError(

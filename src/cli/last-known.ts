@@ -5,9 +5,12 @@ import type { NodeStatusReport } from '../control/types.ts';
 import type { NodeAccess } from './node-access.ts';
 import { sayAside } from './output.ts';
 
-/** Says so on standard error, and resolves with true, if the node cannot know the present states. */
+/**
+ * If the node may not know the objects' current states, because it is a worker or has no quorum,
+ * prints a warning to standard error and resolves with true.
+ */
 export async function warnIfNotCurrent({ dataDir }: NodeAccess): Promise<boolean> {
-  // The API answers only with a quorum.
+  // The request went through the API, which answers only with a quorum, so the states are current.
   if (dataDir === undefined) return false;
   const { node, role, quorum } = await readControl<NodeStatusReport>(dataDir, '/status');
   if (role === 'worker')

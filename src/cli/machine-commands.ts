@@ -28,7 +28,6 @@ type KubeconfigFlags = {
 type OutputFlags = { readonly output: 'text' | 'json' };
 type UninstallFlags = SettingFlags & Partial<Record<'yes' | 'force' | 'keepData', boolean>>;
 
-/** Adds the commands to `program`. */
 export function addMachineCommands(program: Command): void {
   localCommand(program, 'kubeconfig', "print an administrator's kubeconfig")
     .option('--file <path>', 'merge it into this file instead')
@@ -107,7 +106,7 @@ async function runDoctor({ output, ...settings }: SettingFlags & OutputFlags): P
   const { diagnoseAccess } = await import('../node/serving/diagnose-access.ts');
   const loaded = loadConfig(settings);
   const findings = await diagnose(loaded);
-  // Invalid settings are among the findings already.
+  // If the settings failed to load, skip these checks: `diagnose` has reported that already.
   findings.push(
     ...(await loaded.then(
       ({ config }) => diagnoseAccess(config),
@@ -130,7 +129,8 @@ async function runManifests({ output }: OutputFlags, command: Command): Promise<
   const { REMOVAL_HELD } = await import('../resources/common/removal.ts');
   const access = nodeOf(command);
   const manifests = await access.ask<ManifestStatus[]>({ method: 'GET', path: '/manifests' });
-  // A held removal names the command that confirms it. Other messages may quote the manifest.
+  // The message of a held removal names the kubectl command that confirms the removal, so it gets
+  // the user's cluster flags. Other messages may quote the user's manifest and stay unchanged.
   const shown = (message?: string) =>
     message?.startsWith(`${REMOVAL_HELD}: `) ? pasteableKubectl(message) : message;
   const rows = manifests

@@ -7,7 +7,10 @@ import { mapCrashes, withSourcePositions } from '../lib/source-positions.ts';
 import { emptyProgram } from './arguments.ts';
 import { isUnderSudo, pasteable, pasteableKubectl, programName, setPasteable } from './output.ts';
 
-/** On another system their own checks would advise sudo or systemctl, which cannot help there. */
+/**
+ * The commands that are refused at once outside Linux. Their own checks would advise sudo or
+ * systemctl, which cannot help there.
+ */
 const LINUX_COMMANDS = ['up', 'join', 'doctor', 'uninstall', 'lab'];
 
 const typed = process.argv.slice(2);
@@ -19,10 +22,11 @@ try {
   await run();
 } catch (error) {
   const text = describeError(error);
-  // Scripts poll `skein status` until the node runs, and that failure sets its own exit code.
-  // Only a person at a terminal is worth the time that the rewriting takes then.
+  // Rewriting the commands in the message loads the whole program, which is slow. Scripts poll
+  // `skein status` until the node runs, and that failure has already set an exit code. So if an
+  // exit code is set, rewrite only for a person at a terminal.
   if (!process.exitCode || process.stderr.isTTY) await prepareToPrint(text);
-  // Log lines are written asynchronously, and this one must be the last.
+  // Log lines are written asynchronously. Print the error at exit, so that it is the last line.
   process.once('exit', () =>
     process.stderr.write(`skein: ${pasteable(text)}\n${kubectlNote(text)}`),
   );
@@ -44,8 +48,9 @@ async function run(): Promise<void> {
 }
 
 /**
- * Declaring all commands takes longer than the whole of `skein status`, which scripts poll. A node
- * would keep them in memory. So `status`, `up` and `join` are declared alone, except for their help.
+ * For `status`, `up` and `join`, returns a program without the other commands. Returns undefined
+ * for any other command, and for `--help`. Declaring all commands takes longer than the whole of
+ * `skein status`, which scripts poll, and a running node would keep the declarations in memory.
  */
 async function partialProgram(): Promise<Command | undefined> {
   const [name = ''] = typed;
@@ -61,7 +66,10 @@ async function partialProgram(): Promise<Command | undefined> {
   return program;
 }
 
-/** From then on, the commands in messages are printed so that they can be pasted. */
+/**
+ * Declares all commands, once. It also turns on the rewriting of commands in messages (see
+ * pasteable.ts), which needs the declarations.
+ */
 function loadWholeProgram(): Promise<Command> {
   wholeProgram ??= (async () => {
     const { FEATURES } = await import('../features/index.ts');
@@ -83,18 +91,23 @@ function loadWholeProgram(): Promise<Command> {
   return wholeProgram;
 }
 
-/** A partial program loads the other commands only for a text that may have to be rewritten. */
+/**
+ * Loads the whole program if `text` names a `skein` command that may have to be rewritten before it
+ * is printed.
+ */
 async function prepareToPrint(text: string): Promise<void> {
   const hasTarget = typed.some((word) => /^--(data-dir|config|kubeconfig|context)/.test(word));
   const isPlainCall = programName() === 'skein' && !isUnderSudo() && !hasTarget;
   if (wholeProgram || isPlainCall || !/\bskein [a-z]/.test(text)) return;
-  // An upgrade may have replaced the files of a node that ends. Its error must still be printed.
+  // Loading can fail if an upgrade has replaced the program's files while the node ran. The node's
+  // error must still be printed.
   await loadWholeProgram().catch(() => {});
 }
 
 /**
- * An error may quote a user's program, so its kubectl commands stay as they are. If one of them is
- * Skein's advice after all, this note keeps the user from running it against another cluster.
+ * Returns a note to print after an error whose kubectl commands lack the user's cluster flags.
+ * Those commands are not rewritten, because the error may quote a user's program. But they may also
+ * be Skein's advice, and the note keeps the user from running that against another cluster.
  */
 function kubectlNote(text: string): string {
   if (pasteableKubectl(text) === text) return '';

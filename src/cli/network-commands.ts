@@ -12,7 +12,6 @@ type AddOptions = Partial<CidrSettings> & { readonly dataDir: string };
 /** The change waits for a quorum. */
 const DEADLINE_MS = 20_000;
 
-/** Adds the commands to `program`. */
 export function addNetworkCommands(program: Command): void {
   const network = program
     .command('network')

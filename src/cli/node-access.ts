@@ -24,7 +24,10 @@ type NodeFlags = AccessFlags & { readonly config?: string };
 export type NodeAccess = {
   /** Undefined if the requests go through a kubeconfig. */
   readonly dataDir: string | undefined;
-  /** Rejects like `callControl`, or like the API client, whose default deadline is then the minimum. */
+  /**
+   * Rejects like `callControl`. Through a kubeconfig it rejects like the API client, and the
+   * request's deadline is raised to at least `KUBECTL_MS`.
+   */
   ask<T>(request: ControlRequest): Promise<T>;
 };
 
@@ -39,7 +42,10 @@ export function nodeOf(command: Command, flags = command.opts<NodeFlags>()): Nod
   return { dataDir: undefined, ask: (request) => askThroughApi(flags, request) };
 }
 
-/** As `nodeOf`, for a command that writes. Its first request names a cluster that no flag has chosen. */
+/**
+ * As `nodeOf`, for a command that writes. If the requests go through a kubeconfig that no flag has
+ * chosen, the first request prints which context is used.
+ */
 export function nodeToChange(command: Command, flags = command.opts<NodeFlags>()): NodeAccess {
   const node = nodeOf(command, flags);
   if (node.dataDir !== undefined || hasClusterFlag(flags)) return node;
@@ -47,7 +53,8 @@ export function nodeToChange(command: Command, flags = command.opts<NodeFlags>()
   return {
     dataDir: undefined,
     async ask(request) {
-      // The current context may change while the command waits for a confirmation.
+      // Resolve the context only once: the kubeconfig's current context may change while the
+      // command waits for a confirmation.
       context ??= announceContext();
       return askThroughApi({ context: await context }, request);
     },
@@ -63,7 +70,10 @@ function hasClusterFlag({ kubeconfig, context }: KubeconfigFlags): boolean {
   return Boolean(kubeconfig || context);
 }
 
-/** Stricter than `usesKubeconfig`: a user who means this machine's node must not get another cluster. */
+/**
+ * True if the requests go through a kubeconfig. This is stricter than `usesKubeconfig`, so that a
+ * user who means this machine's node never reaches another cluster by accident.
+ */
 function isRemote(command: Command, flags: NodeFlags): boolean {
   const { env } = process;
   // kubectl reads an empty value, such as a script's unset variable, as the current context.
@@ -108,9 +118,11 @@ async function askThroughApi<T>(flags: KubeconfigFlags, request: ControlRequest)
   try {
     return (await api.send<T>({ method, path, deadlineMs, ...fields })).body;
   } catch (error) {
-    // Release 0.5.0 refuses the method before it looks at the path.
+    // Release 0.5.0 checks the method before the path, so it answers MethodNotAllowed for a route
+    // that it does not have.
     if (isRefusal(error, 'MethodNotAllowed')) throw new UnknownPathError();
-    // With this reason the node passes on the route's own refusal, which may advise kubectl.
+    // The node passes on a route's own refusal as BadRequest. Skein wrote that message, so any
+    // kubectl command in it can get the user's cluster flags.
     throw isRefusal(error, 'BadRequest') ? withPasteableAdvice(error) : error;
   }
 }

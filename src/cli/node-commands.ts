@@ -24,7 +24,6 @@ const TTL_SECONDS_MAX = 30 * 86_400;
 /** A removal may have to transfer leadership first, and waits for a quorum. */
 const REMOVE_DEADLINE_MS = 40_000;
 
-/** Adds the commands to `program`. */
 export function addNodeCommands(program: Command, features: readonly Feature[]): void {
   addRunCommands(program, features);
   addStatusCommand(program);
@@ -57,7 +56,8 @@ async function run(
 ): Promise<void> {
   const asService = service ?? (!foreground && isServiceDefault());
   if (witness) {
-    // Unlike a node it can run without root, and then there is no service.
+    // Unlike a node, a witness can run without root. It then runs in the foreground, unless
+    // --service was given.
     const isDenied = !service && process.getuid?.() !== 0;
     const { runWitness } = await import('./run-witness.ts');
     return runWitness({ flags, token, features, asService: asService && !isDenied });
@@ -199,7 +199,8 @@ function addMemberCommands(program: Command): void {
       "remove it even if it has a replicated volume's only copy in sync; --compromised implies this",
     )
     .action(async (node: string, { dataDir, compromised, force }: RemoveFlags) => {
-      // First: the machine has their secrets, and could join again under another name.
+      // Revoke the tokens before the removal: the machine knows their secrets, and could use one to
+      // join again under another name.
       if (compromised) await revokeJoinTokens(dataDir);
       const removal = await callControl<Removal>(controlSocketPath(dataDir), {
         method: 'DELETE',
@@ -255,7 +256,7 @@ function addTokenCommands(program: Command): void {
     .action(async ({ dataDir, ttl, role }: AtNode & { ttl: number; role?: string }) => {
       const answer = await callControl<{ token: string }>(controlSocketPath(dataDir), {
         method: 'POST',
-        // A node that still runs release 0.3.0 would ignore a role in the body.
+        // A role needs its own path, because release 0.3.0 would ignore a role sent to /tokens.
         path: role === undefined ? '/tokens' : '/worker-tokens',
         body: { ttlSeconds: ttl, role },
       });

@@ -86,7 +86,10 @@ export function setPasteable(given: Rewriters | undefined): void {
   rewriters = given;
 }
 
-/** What calls this program in the user's shell: `skein`, or a quoted path. The launcher sets it. */
+/**
+ * How the user calls this program in a shell: `skein`, or a quoted path. The launcher script sets
+ * SKEIN_COMMAND.
+ */
 export function programName(): string {
   return process.env['SKEIN_COMMAND'] || 'skein';
 }

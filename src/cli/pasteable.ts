@@ -15,11 +15,11 @@ import { shellQuote } from '../lib/shell-quote.ts';
 import { findCommand, findOption, pathOf } from './command-tree.ts';
 
 export type Invocation = {
-  /** With all commands declared. */
+  /** The whole program, with all commands declared. */
   readonly program: Command;
   /** The command that runs, with its parsed flags. */
   readonly running: Command;
-  /** What calls this program in the user's shell, already quoted. */
+  /** How the user calls this program in a shell, already quoted. */
   readonly programName: string;
   readonly isUnderSudo: boolean;
   /** The value of SKEIN_LAB_DIR. A lab's commands repeat the variable, because sudo drops it. */
@@ -39,21 +39,27 @@ type Mention = {
 
 const KUBECONFIG_FLAGS = ['--kubeconfig', '--context'];
 const NODE_FLAGS = ['--data-dir', '--config'];
-/** A program's name at the start of a word. After `--` it is run on a lab's host or in a pod. */
+/**
+ * Matches `skein` or `kubectl` at the start of a word. A name after `--` is skipped, because that
+ * command runs on a lab's host or in a pod.
+ */
 const MENTION =
   /(?<=^|[\s"`(])(?<!-- )(sudo )?(skein|kubectl)((?: (?!skein |kubectl |sudo )[a-z][a-z-]*)*)/g;
 const KUBECTL_ARGUMENTS =
   /^ (-|(annotate|apply|auth|cordon|create|delete|describe|drain|edit|exec|explain|get|label|logs|patch|rollout|scale|set|taint|top|uncordon)\b)/;
 /**
- * Ends a clause. A line that ends with a colon introduces the next line, and so does not. The rest of
- * a line of kubectl from its first quote counts as an end too, since it may hold a user's text. So
- * does the message of an admission webhook or policy.
+ * Matches the end of a clause. A line that ends with a colon introduces the next line, so the
+ * clause continues there.
+ *
+ * Two more things are matched as separators so that they are never rewritten, since they may hold a
+ * user's text: the rest of a kubectl line from its first single quote, and the message of an
+ * admission webhook or policy.
  */
 const CLAUSE_END = /((?<!:)\n|[;.] |'(?<=^ *kubectl [^'\n]*').*| denied (?:the )?request: .*)/m;
 /** Words that place a command at another cluster, where the user's flags would be wrong. */
 const OTHER_CLUSTER = /\bthere\b(?! (is|are)\b)|\b(at|on) (the|a) (hub|site)/i;
 const AT_HUB = /\b(at|on) the hub\b/i;
-/** Words that may place it on another machine, such as "on node2". */
+/** Words that may place a command on another machine, such as "on node2". */
 const OTHER_MACHINE = /\bon (?!this )\w/i;
 /** The data directory of these commands is a witness's, not a node's. */
 const OF_WITNESS = /^witness (list|leave)|^(up|join) --witness/;
@@ -68,7 +74,9 @@ export function rewriteSkein(text: string, invocation: Invocation): string {
     const isProse = command.commands.length > 0 && command.options.length === 0 && rest.length > 0;
     if (command === program || isProse) return undefined;
     const path = pathOf(command);
-    // A command for the whole cluster works from here too. `status` reports on the node that it asks.
+    // A cluster-wide command works from any machine, so it keeps the user's flags even if the text
+    // says "on node2". A command for one machine does not, nor does `status`, which reports on the
+    // node that it asks.
     const isOfMachine = !findOption(command, '--kubeconfig') || path[0] === 'status';
     const isElsewhere = isOfMachine && OTHER_MACHINE.test(clause);
     const shared = isForOwnHub(running, clause)
@@ -76,7 +84,8 @@ export function rewriteSkein(text: string, invocation: Invocation): string {
       : sharedFlags(running, command, after.trim());
     const variable =
       path[0] === 'lab' && labDirectory ? `SKEIN_LAB_DIR=${shellQuote(labDirectory)} ` : '';
-    // Flags follow the command's name directly, because in a sentence its end is not marked.
+    // Insert the flags directly after the command's name, because a sentence does not show where
+    // the command's arguments end.
     const call = path.join(' ') + missingFlags(running, mention, isElsewhere ? [] : shared);
     return [`${isUnderSudo ? 'sudo ' : sudo}${variable}${programName}`, call, ...rest].join(' ');
   });
@@ -143,12 +152,18 @@ function sharedFlags(running: Command, mentioned: Command, mention: string): str
   );
 }
 
-/** False if the kubeconfig is that of a site's hub, or that of the source of an import. */
+/**
+ * True if the command's kubeconfig selects the cluster that the command acts on. False with
+ * `--site`, where it selects the hub, and for an import, where it selects the source.
+ */
 function selectsOwnCluster(command: Command): boolean {
   return command.opts()['site'] === undefined && !findOption(command, '--to-kubeconfig');
 }
 
-/** ` --flag value` if the user has typed the flag, else nothing: the shell keeps its variables. */
+/**
+ * Returns ` --flag value` if the user has typed the flag, else an empty string. A value from an
+ * environment variable need not be repeated, since the user's shell still has the variable.
+ */
 function givenFlag(command: Command, flag: string): string {
   const key = findOption(command, flag)?.attributeName();
   if (key === undefined || command.getOptionValueSource(key) !== 'cli') return '';

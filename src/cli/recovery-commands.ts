@@ -10,7 +10,6 @@ import { verifyBackupFile } from './backup-commands.ts';
 import { describeDataDir, describePlan } from './describe-recovery.ts';
 import { printSecret, say, sayAside } from './output.ts';
 
-/** Adds the commands to `program`. */
 export function addRecoveryCommands(program: Command): void {
   addVerify(program);
   addRecover(program);
@@ -116,8 +115,12 @@ async function recover({ dataDir, output, ...flags }: RecoverFlags): Promise<voi
 }
 
 /**
- * Throws config-invalid while this node and the voters that answer are a majority. The voter of two
- * machines is one by itself, and is recovered like the learner: one procedure serves both.
+ * Throws config-invalid if no recovery is needed, because this node and the voters that answer are
+ * a majority.
+ *
+ * The exception is a cluster of two machines, one voter and one learner, whose other machine does
+ * not answer. The voter is a majority by itself, but may be recovered all the same, so that one
+ * procedure serves whichever machine survives.
  */
 function refuseNeedless(plan: RecoveryPlan, living: RecoveryPlan['others']): void {
   const { voters } = plan.standing;
@@ -174,7 +177,8 @@ async function showLostWrites(flags: LostWritesFlags): Promise<void> {
   }
   const { readLostWrites } = await import('../recovery/returning/lost-writes-file.ts');
   const { describeKeptWrites, manifestsOf, toJson } = await import('./describe-lost-writes.ts');
-  // Until it has joined again there is no list, which must not pass for an empty one.
+  // A node that was refused for stale or diverged data has no list of lost writes until it has
+  // joined again. Fail instead of printing what would look like an empty list.
   const { requireNoRefusal } = await import('../data-directory/lasting-refusal.ts');
   await requireNoRefusal(dataDir);
   const files = await readLostWrites(dataDir, showSecrets);

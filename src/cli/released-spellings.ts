@@ -1,5 +1,6 @@
 /**
- * Translates the spellings of releases up to 0.5.0 into nouns with verbs. They are not declared as
+ * Translates the commands of releases up to 0.5.0, such as `skein images`, into today's
+ * noun-and-verb form, such as `skein image list`. These "released spellings" are not declared as
  * commands, so neither the help nor the completion shows them.
  */
 
@@ -11,7 +12,10 @@ import { askToChoose } from './confirm.ts';
 /** The meaning of a command line, as the words after `skein` in today's spelling. */
 export type Reading = {
   readonly words: readonly string[];
-  /** Set if the argument of a released spelling is also a verb of its noun. */
+  /**
+   * Set if the argument of a released spelling is also a subcommand. For example,
+   * `skein images load` may mean `skein image list load` or `skein image load`.
+   */
   readonly ambiguity?: { readonly releasedMeaning: string; readonly asVerb: readonly string[] };
 };
 
@@ -26,7 +30,10 @@ const WITHOUT_VERB: ReadonlyMap<string, Spelling> = new Map([
 /** `skein backup <file>` has always failed without one of these flags. */
 const KEY_FLAGS = ['passphraseFile', 'withoutKeys'];
 
-/** Returns the words to parse. Of two meanings, a script gets the released one; a person is asked. */
+/**
+ * Returns the words to parse. If they have two meanings, a user at a terminal is asked to choose,
+ * and a script gets the meaning of the older releases.
+ */
 export async function respell(
   program: Command,
   typed: readonly string[],
@@ -63,10 +70,12 @@ export function readSpelling(program: Command, words: readonly string[]): Readin
   const [operand = ''] = operands;
   const named = findCommand(program, [noun, operand]);
   const isVerb = named.rest.length === 0;
-  // No released spelling took two arguments.
+  // No released spelling took two arguments, so the first operand must be the verb.
   if (isVerb && operands.length > 1) return { words: [noun, ...rest] };
   const hasKeyFlag = flags.some(({ option }) => KEY_FLAGS.includes(option.attributeName()));
-  // A plain word is then a verb, perhaps mistyped. For a path, the error names the missing flag.
+  // Without a key flag, `skein backup <word>` was never valid, so a lower-case word is taken as a
+  // verb, perhaps mistyped. Anything else is taken as a path, and `backup create` then reports the
+  // missing flag.
   if (first === noun && !hasKeyFlag && /^[a-z]*$/.test(operand)) return { words };
 
   const released = [noun, verb, ...rest];

@@ -20,15 +20,15 @@ export type RestoreFlags = SettingFlags & {
 
 /** One way to call the command. */
 export type RestoreForm = {
-  /** What messages call it. */
+  /** The name of this form in error messages. */
   readonly title: string;
-  /** The flags that go with it, besides --config and --output. */
+  /** The flags that this form accepts, besides --config and --output. */
   readonly takes: readonly string[];
   run(): Promise<void>;
 };
 
 export type RestoreExtension<Flags> = {
-  /** Replaces that of the command. */
+  /** Replaces the description of `skein restore`. */
   readonly description: string;
   readonly options: (command: Command) => void;
   /** The form of a call without a file. Throws config-invalid if the flags select none. */
@@ -38,7 +38,6 @@ export type RestoreExtension<Flags> = {
 /** The flags of every form that creates a node. */
 export const NEW_NODE_FLAGS = ['newAuthority', ...SETTING_KEYS];
 
-/** Adds the command to `program`. */
 export function addRestoreCommand(program: Command): void {
   const command = program
     .command('restore [file]')
@@ -58,7 +57,7 @@ export function addRestoreCommand(program: Command): void {
   });
 }
 
-/** Adds forms to the command of `program`. One feature may do so. */
+/** Adds forms without a file to `skein restore`. Only one feature may do so. */
 export function extendRestoreCommand<Flags extends RestoreFlags>(
   program: Command,
   { description, options: addOptions, formOf }: RestoreExtension<Flags>,

@@ -33,7 +33,6 @@ Nodes, pods and the kubeconfigs that skein wrote on the nodes get new credential
   - the key of a hub, or of a site of a hub: skein fleet rotate
   - your copy of the cluster key (skein secrets key); and make a new backup`;
 
-/** Adds the command to `program`. */
 export function addRotateCommand(program: Command): void {
   const about =
     "replace the cluster's CA, the key of service account tokens and the cluster key of Secrets, while the cluster runs";
@@ -81,7 +80,7 @@ async function rotate(flags: Flags): Promise<void> {
   );
 }
 
-/** True if only the grace is left to wait for. */
+/** True if all nodes have confirmed the new keys, so that at most the grace period remains. */
 function isSettled({ phase, pending }: RotationStatus, { grace }: Flags): boolean {
   return pending.length === 0 && (phase === 'drop' || (phase === 'reissue' && grace > 0));
 }

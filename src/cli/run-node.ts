@@ -23,8 +23,8 @@ export type RunEnvironment = {
   /** Calls the listener for every SIGTERM and SIGINT. */
   readonly onSignal: (listener: (signal: string) => void) => void;
   /**
-   * Calls the listener when the machine has another address instead of `address`. Returns the
-   * function that stops it.
+   * Calls `onMoved` when the machine has another address instead of `address`. Returns a function
+   * that stops the watch.
    */
   readonly watchAddress: (
     address: string,
@@ -97,7 +97,7 @@ export async function runNode(
     return 1;
   }
   if (stopping.signal.aborted) {
-    // The drain has a limit of its own.
+    // The drain has its own time limit, so suspend the stop deadline while it runs.
     clearTimeout(deadline);
     await node.drainIfMachineStops();
     startDeadline();
@@ -119,10 +119,10 @@ export async function runHere(
   const logBindings = { node: config.nodeName };
   const log = createLogger(config.logLevel, logBindings);
   for (const warning of warnings) log.warn({ warning }, 'the configuration needs a correction');
-  // The start reports a file that cannot be read.
+  // Ignore an unreadable cluster.json here: the node's start reports it.
   const file = await readNodeFile(dataPaths(config.dataDir).cluster).catch(() => undefined);
-  // Before the other modules are loaded: the thread loads its own in parallel, on another
-  // processor.
+  // Start the consensus thread before importing the other modules, so that the thread loads its own
+  // modules in parallel on another processor.
   const thread =
     file?.role === 'worker'
       ? undefined
@@ -167,10 +167,13 @@ export async function runHere(
   process.exit(1);
 }
 
-/** A service has neither a terminal nor HOME, and nobody to read the next steps. */
+/**
+ * Merges the user's kubeconfig and prints the next steps, if the node seems to have been started by
+ * a user. A service has neither a terminal nor HOME, and nobody would read its next steps.
+ */
 function maybeWelcome(config: NodeConfig, log: Logger): void {
   if (!process.stdout.isTTY && !(config.writeKubeconfig && process.env['HOME'])) return;
-  // A reader that has gone must not end the node.
+  // A closed pipe on standard output must not end the node.
   process.stdout.on('error', () => {});
   import('./welcome.ts')
     .then(({ welcome }) => welcome(config))

@@ -22,7 +22,10 @@ import { welcome } from './welcome.ts';
 const UNIT = 'skein.service';
 const UNIT_FILE = `/etc/systemd/system/${UNIT}`;
 const SYSTEMCTL_DEADLINE_MS = 180_000;
-/** Most may be reports of stalls, which are not shown. */
+/**
+ * How many journal lines to fetch. Far more than are shown, because most may be reports of event
+ * loop stalls, which are filtered out.
+ */
 const JOURNAL_LINES = 200;
 
 const systemctl = (...args: string[]): Promise<string> =>
@@ -32,8 +35,9 @@ const property = async (name: string): Promise<string> =>
 
 /**
  * Saves the given settings, starts the service and enables it. If the node fails, rejects with its
- * error, and leaves settings and service as they were. If it only makes no progress, rejects with
- * deadline-exceeded and leaves it starting: the same command then waits on.
+ * error, and leaves settings and service as they were. If the start merely stops making progress,
+ * rejects with deadline-exceeded and leaves the service starting; running the same command again
+ * resumes the wait.
  */
 export async function runAsService(
   config: NodeConfig,
@@ -77,7 +81,8 @@ export async function runAsService(
     if (servicePid !== 0 && isMember) await systemctl('start', '--no-block', UNIT);
     throw error;
   }
-  // Not earlier: after a reboot, a machine that has not joined would make a cluster of its own.
+  // Enable the service only after a successful start. Otherwise a machine that reboots before it
+  // has joined would create a cluster of its own.
   await systemctl('enable', UNIT);
   say(`The node runs as ${UNIT}, also after a reboot. Its settings: ${DEFAULT_CONFIG_FILE}`);
   await welcome(config);
@@ -114,7 +119,10 @@ function refuseUnsuited(flags: SettingFlags): void {
   );
 }
 
-/** Writes the unit if there is none. One of another program, or of release 0.2.0, is refused. */
+/**
+ * Writes the unit if there is none. Throws config-invalid if the existing unit runs another program
+ * or was written by release 0.2.0.
+ */
 async function ensureUnit(): Promise<void> {
   const file = await property('FragmentPath');
   if (file === '') {
@@ -143,7 +151,10 @@ async function readIfPresent(file: string): Promise<Buffer> {
   return existsSync(file) ? readFile(file) : Buffer.alloc(0);
 }
 
-/** False for a node that is still loading its program. */
+/**
+ * True if the process has a data directory's lock file open. A node that is still loading its
+ * program has not opened it yet.
+ */
 async function holdsDataDirectory(pid: number): Promise<boolean> {
   const descriptors = await readdir(`/proc/${pid}/fd`).catch(() => []);
   const files = descriptors.map((name) => readlink(`/proc/${pid}/fd/${name}`).catch(() => ''));
@@ -151,8 +162,8 @@ async function holdsDataDirectory(pid: number): Promise<boolean> {
 }
 
 /**
- * Resolves when the node answers. The service is stopped after its failure, and when Ctrl-C
- * withdraws a start that this command has ordered.
+ * Resolves when the node answers. Stops the service if the node fails, or if the user presses
+ * Ctrl-C during a start that this command has requested.
  */
 async function startService(
   dataDir: string,
@@ -166,14 +177,15 @@ async function startService(
     await removePrivateFile(JOIN_TOKEN_FILE);
     if (token !== undefined) await writePrivateFile(JOIN_TOKEN_FILE, token);
   }
-  // The job outlives systemctl, which is killed when the wait ends.
+  // systemctl is killed when the wait ends, but systemd's restart job continues.
   const job = restart
     ? runCommand('systemctl', ['restart', UNIT], { deadlineMs: TIMEOUT_MS_MAX, signal })
     : Promise.resolve();
   try {
     await awaitService({ dataDir, started: job.then(invocation), signal, show: sayAside });
   } catch (error) {
-    // The token stays with a node that is still starting: without it, it would make a cluster.
+    // After a timeout the node is still starting, so keep the token file. Without the token, the
+    // node would create a new cluster instead of joining.
     if (hasCode(error, 'deadline-exceeded')) throw error;
     await systemctl('stop', UNIT);
     await removePrivateFile(JOIN_TOKEN_FILE);

@@ -23,14 +23,18 @@ export type WitnessRun = {
 
 const PROCESS_KEYS = ['dataDir', 'logLevel'] as const;
 const OWN_KEYS: readonly SettingKey[] = [...PROCESS_KEYS, ...SITE_SETTING_KEYS];
-/** The witness has its own deadlines, the longest for `skein witness add`. */
+/**
+ * Only a backstop: the witness enforces its own deadlines, of which the longest is its wait for
+ * `skein witness add`.
+ */
 const JOIN_DEADLINE_MS = 35 * 60_000;
-/** For a stop that waits for a disk that hangs. */
+/** The process exits after this long even if its stop is stuck on a hanging disk. */
 const STOP_DEADLINE_MS = 10_000;
 
 /**
- * Joins through the witness of the data directory. If none runs there, this process becomes it, and
- * goes on after the promise has resolved.
+ * Runs a witness and, with a token, has it join that cluster. If a witness already runs in the data
+ * directory, the join request goes to that witness. Otherwise this process becomes the witness, and
+ * keeps running after the promise has resolved. With `asService`, systemd runs the witness instead.
  */
 export async function runWitness({ flags, token, asService, features }: WitnessRun): Promise<void> {
   refuseOthers(flags);
@@ -70,7 +74,7 @@ export async function runWitness({ flags, token, asService, features }: WitnessR
   };
   process.on('SIGTERM', stop).on('SIGINT', stop);
   if (token === undefined) return;
-  // A reader that has gone must not end the witness.
+  // A closed pipe on standard output must not end the witness.
   process.stdout.on('error', () => {});
   await join(dataDir, token, settings).catch(async (error: unknown) => {
     if (isStopping) return;
@@ -92,7 +96,10 @@ async function runAsService(token: string | undefined, settings: GivenSettings):
   );
 }
 
-/** A flag is refused. A variable may be meant for a node on the same machine. */
+/**
+ * Throws config-invalid for flags of settings that a witness does not have. Environment variables
+ * of such settings only cause a warning, since they may be meant for a node on the same machine.
+ */
 function refuseOthers(flags: SettingFlags): void {
   const others = SETTING_KEYS.filter((key) => !OWN_KEYS.includes(key));
   const given = others.flatMap((key) => nameAsGiven(key, { flags, environment: {} }) ?? []);

@@ -46,6 +46,6 @@ export function addSandboxCommands(program: Command): void {
     .command('start [node]')
     .description('start a killed node again; without a name, all of them')
     .action(async (node?: string) => (await load()).startNodes(node));
-  // Last, since subcommands would inherit it.
+  // Set this last, because subcommands that are added afterwards would inherit it.
   sandbox.allowExcessArguments();
 }

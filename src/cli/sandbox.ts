@@ -118,7 +118,10 @@ async function find(): Promise<FoundSandbox | undefined> {
   return chooseSandbox(await findSandboxes(kubeconfig), kubeconfig);
 }
 
-/** The directory of the sandbox that is meant. Rejects with config-invalid unless that is ready. */
+/**
+ * Returns the directory of the sandbox that the command applies to. Rejects with config-invalid
+ * unless that sandbox is ready.
+ */
 async function chosen(): Promise<string> {
   const sandbox = await find();
   if (sandbox?.state === 'ready') return sandbox.directory;

@@ -9,7 +9,7 @@ import { localCommand, outputOption, seconds } from './arguments.ts';
 import { describeSecrets } from './describe.ts';
 import { printSecret, say, sayAside } from './output.ts';
 
-/** A change waits for a quorum, and a status for nodes that do not answer. */
+/** A change waits for a quorum, and a status request waits for nodes that do not answer. */
 const DEADLINE_MS = 20_000;
 const LOOK_MS = 500;
 const TIMEOUT_SECONDS = 120;
@@ -23,7 +23,6 @@ type Changing = Reading & {
 
 const list = (text: string): readonly string[] => text.split(',').map((part) => part.trim());
 
-/** Adds the commands to `program`. */
 export function addSecretsCommands(program: Command): void {
   const secrets = program
     .command('secrets')

@@ -15,12 +15,15 @@ import {
 
 /** The path of this `skein` program. */
 export const PROGRAM = fileURLToPath(new URL('../../scripts/skein', import.meta.url));
-/** That of the Debian package. */
+/** The path of the `skein` program in the Debian package. */
 export const PACKAGED_PROGRAM = '/usr/lib/skein/scripts/skein';
 /** Holds the token while `skein join` waits for the service. */
 export const JOIN_TOKEN_FILE = '/run/skein-join-token';
 
-/** True for the Debian package at a terminal. A program that starts a node expects it as its child. */
+/**
+ * True if `skein up` starts a service by default: only the Debian package does, with systemd, and
+ * only at a terminal. A script that starts a node expects the node to be its child process.
+ */
 export function isServiceDefault(): boolean {
   return PROGRAM === PACKAGED_PROGRAM && hasSystemd() && [0, 1, 2].every(isatty);
 }
@@ -34,8 +37,10 @@ export function pendingJoinToken(): string | undefined {
 /**
  * Returns the text of the unit (systemd.service(5)) that runs `program up`; `program` is an
  * absolute path. Settings come from the configuration file. A failed node is restarted without
- * limit: the log has the reason. Of a program's path systemd expands only percent signs, and
- * refuses one with quotes or backslashes.
+ * limit, and its log has the reason.
+ *
+ * Only percent signs in the path are escaped: systemd expands nothing else in a program's path, and
+ * refuses a path with quotes or backslashes.
  */
 export function serviceUnit(program: string): string {
   return `[Unit]
@@ -73,7 +78,10 @@ WantedBy=multi-user.target
 `;
 }
 
-/** As `serviceUnit`, for a witness. Its settings are saved with its sites. */
+/**
+ * As `serviceUnit`, for a witness. A witness reads no configuration file: it saves its settings
+ * with each site (a cluster that it serves).
+ */
 export function witnessUnit(program: string): string {
   const isPackaged = program === PACKAGED_PROGRAM;
   const needed = `network-online.target${isPackaged ? ` ${INSTALLER}.socket` : ''}`;

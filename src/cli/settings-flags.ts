@@ -23,7 +23,7 @@ import {
 export type SettingFlags = Partial<Record<SettingKey, string>> & { readonly config?: string };
 
 export type LoadedConfig = ReturnType<typeof resolveConfig> & {
-  /** One for each setting that is not obeyed as written. */
+  /** One warning for each setting that is not applied as written. */
   readonly warnings: readonly string[];
 };
 
@@ -66,7 +66,10 @@ export async function loadConfig(flags: SettingFlags): Promise<LoadedConfig> {
   return { ...resolved, warnings };
 }
 
-/** The name under which the node joined: its machine may have another by now. Undefined without one, or if it cannot be read. */
+/**
+ * Returns the name under which the node joined, since the machine's host name may have changed
+ * since. Undefined if the node has not joined, or if its cluster.json cannot be read.
+ */
 async function settledName(dataDir: string): Promise<string | undefined> {
   const { dataPaths, readNodeFile } = await import('../data-directory/data-dir.ts');
   // Errors in the file are reported by the commands that load all settings.

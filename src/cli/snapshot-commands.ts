@@ -13,7 +13,6 @@ type Flags = { readonly dataDir: string; readonly output: string };
 
 const SAVE_DEADLINE_MS = 30 * 60_000;
 
-/** Adds the commands to `program`. */
 export function addSnapshotCommands(program: Command): void {
   const snapshot = program
     .command('snapshot')
@@ -33,7 +32,10 @@ export function addSnapshotCommands(program: Command): void {
   );
 }
 
-/** A running node knows its flags. For a stopped one there are only the file and the environment. */
+/**
+ * Returns the snapshot directory. A running node is asked, since a flag may have set the directory.
+ * For a stopped node, only the configuration file and the environment can tell.
+ */
 async function directoryOf(dataDir: string): Promise<string> {
   try {
     return (await readControl<{ directory: string }>(dataDir, '/snapshots')).directory;
@@ -74,7 +76,10 @@ async function list(folder: string | undefined, { dataDir, output }: Flags): Pro
   if (damaged.length > 0) throw new SkeinError('data-damaged', damaged.join('\n'));
 }
 
-/** An intact snapshot is of no use once its passphrase has been lost or replaced. */
+/**
+ * Warns if the node's passphrase file does not open the snapshot. Even an intact snapshot is of no
+ * use once its passphrase has been lost or replaced.
+ */
 async function warnIfLocked(path: string, dataDir: string): Promise<void> {
   const { dataPaths } = await import('../data-directory/data-dir.ts');
   const { verifyPassphrase } = await import('../recovery/backup-file.ts');

@@ -82,12 +82,13 @@ async function askStatus(flags: StatusFlags, isRemote: boolean): Promise<Checked
   const { askOverview, PROBING_DEADLINE_MS } = await import('./why-commands.ts');
   const outages: string[] = [];
   try {
-    // A worker lacks most objects, so its replica counts the outages.
+    // A worker lacks most objects, so the replica that it is connected to counts the outages.
     if (status.role === 'worker')
       return await readControl(flags.dataDir, '/status/check', PROBING_DEADLINE_MS);
     const { problems, unobserved } = await askOverview({ ...flags, isRemote });
     outages.push(...outagesAmong(problems));
-    // The overview has only what the user may get.
+    // Through the API, the overview covers only the objects that the user may get. So also ask the
+    // server for its count of all outages.
     const counted = isRemote
       ? await askApi<NodeStatusReport>(flags, 'status', { check: 'true' })
       : status;

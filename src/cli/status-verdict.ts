@@ -9,7 +9,10 @@ import { countUnobserved, describeObject } from './describe-why.ts';
 export type CheckedStatus = NodeStatusReport &
   Pick<Overview, 'unobserved'> & { readonly outages?: readonly string[] };
 
-/** It may never have an effect. */
+/**
+ * The check that warns if the node may not raise its own process priority. That may never have any
+ * effect, so the warning does not count as a fault.
+ */
 const HARMLESS_CHECK = 'priority';
 const CUT_OFF = 'this worker reaches no replica with a quorum';
 const FAULTS_SHOWN_MAX = 5;
@@ -52,7 +55,10 @@ export function outagesAmong(problems: readonly Problem[]): string[] {
     .map(({ subject, reason, outage }) => `${describeObject(outage ?? subject)} fails (${reason})`);
 }
 
-/** What `--check` cannot observe whenever it asks, and so does not fail for. */
+/**
+ * Returns a note about objects that `--check` can never observe, as opposed to objects whose probe
+ * went unanswered. They are mentioned, but do not fail the check.
+ */
 export function notesOn({ unobserved }: CheckedStatus): string[] {
   return unobserved?.missedCount === 0 ? [`${nameUnobserved(unobserved)}; see skein why`] : [];
 }
@@ -73,7 +79,10 @@ export function describeVerdict(status: CheckedStatus): string {
   return `WARN   cluster: ${shown.join('; ')}; see skein why${where}`;
 }
 
-/** Those of the objects that a worker does not hold, or that the user may not get. */
+/**
+ * Counts the outages and missed probes that cannot be named, because a worker does not hold their
+ * objects or the user may not get them.
+ */
 function hiddenFaults({ role, outageCounts, outages = [], unobserved }: CheckedStatus): string[] {
   if (outageCounts === undefined) return [];
   const reader = role === 'worker' ? 'workers' : 'your user';

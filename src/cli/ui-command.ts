@@ -4,7 +4,6 @@ import type { Command } from 'commander';
 import { localCommand } from './arguments.ts';
 import type { UiFlags } from './ui.ts';
 
-/** Adds the command to `program`. */
 export function addUiCommand(program: Command): void {
   localCommand(program, 'ui', 'print and open a link that logs in to the web console once')
     .option('--kubeconfig <path>', 'log in as the user of this kubeconfig')

@@ -18,10 +18,10 @@ export type UiFlags = AccessFlags & {
   readonly ca?: boolean;
 };
 
-/** A node's API, as somebody. */
+/** A node's API server, and a way to get a login code from it as a particular user. */
 type Access = {
   readonly server: string;
-  /** PEM; empty if the kubeconfig has none. */
+  /** The CA certificate as PEM; empty if the kubeconfig has none. */
   readonly authority: string;
   askForCode(): Promise<LoginCode>;
 };
@@ -56,7 +56,10 @@ To trust all nodes, import the output of "skein ui --ca" into a browser profile 
   if (flags.open) maybeOpenBrowser(url);
 }
 
-/** The node itself, not `--api-address`: that may be gone with the quorum. */
+/**
+ * Logs in as the administrator at this node's own address. The shared `--api-address` is not used,
+ * because it may be unreachable once the quorum is lost.
+ */
 async function ofNode({ dataDir }: UiFlags): Promise<Access> {
   const status = await readControl<NodeStatusReport>(dataDir, '/status');
   const server = status.apiAddress;
@@ -75,7 +78,10 @@ async function ofKubectl(flags: UiFlags): Promise<Access> {
   };
 }
 
-/** Not as root, and not without a desktop. The link has been printed in any case. */
+/**
+ * Opens the link with $BROWSER if that is set. Otherwise uses the system's default browser, but
+ * only on a desktop and not as root. The link has been printed in any case.
+ */
 function maybeOpenBrowser(url: string): void {
   const { BROWSER, DISPLAY, WAYLAND_DISPLAY } = process.env;
   const isMac = process.platform === 'darwin';

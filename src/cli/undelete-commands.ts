@@ -1,4 +1,7 @@
-/** `skein volume deleted` and `undelete`. They quote the reports of nodes, which may be untrusted. */
+/**
+ * `skein volume deleted` and `undelete`. The list quotes reports of nodes, which may be untrusted,
+ * so control characters are escaped.
+ */
 
 import type { Command } from 'commander';
 import { SkeinError } from '../lib/errors.ts';
@@ -21,7 +24,7 @@ type UndeleteFlags = {
 };
 
 const COLUMNS = ['VOLUME', 'CLAIM', 'SIZE', 'CLASS', 'NODES', 'CREATED', 'DELETED', 'KEPT UNTIL'];
-/** Longer than the node's waits together. */
+/** Longer than the sum of the node's own waits during an undelete. */
 const DEADLINE_MS = 400_000;
 
 /** Adds the commands to `skein volume`. */

@@ -14,7 +14,6 @@ type Flags = AccessFlags & { readonly client?: true; readonly output: 'text' | '
 
 const TARGET_FLAGS = ['dataDir', 'kubeconfig', 'context'];
 
-/** Adds the command to `program`. */
 export function addVersionCommand(program: Command): void {
   const about =
     "print the version of this command, and that of this machine's node or of the kubeconfig's server";

@@ -18,9 +18,15 @@ import { shellQuote } from '../lib/shell-quote.ts';
 import type { NodeConfig } from '../settings/settings.ts';
 import { programName, sayAside } from './output.ts';
 
-/** A node without a quorum or without Docker runs, and may stay so for long. */
+/**
+ * How long to wait for Ready. The wait is short, because a node without a quorum or without Docker
+ * keeps running but may not become Ready for a long time.
+ */
 const READY_PATIENCE: Patience = { quietMs: 15_000, stepMsMax: 300_000 };
-/** It only ends a hang: on a small board an answer, or a second program's start, takes long. */
+/**
+ * This deadline is only meant to end a hang. It is long because on a small board the node's answer,
+ * or the start of a second process, can be very slow.
+ */
 const CALL_DEADLINE_MS = 180_000;
 const TOKEN_TTL_SECONDS = 3600;
 const WORKER_STEPS = {
@@ -104,7 +110,10 @@ async function waitUntilReady(dataDir: string, pid: number): Promise<NodeStatusR
   throw new SkeinError('command-failed', 'the node ended before it was Ready; its log says why');
 }
 
-/** Only for a cluster of one node, and only at a terminal: any other output may be a log. */
+/**
+ * Creates a join token to show in the next steps, but only for a cluster of one node, and only at a
+ * terminal: other output may end up in a log, and the token is secret.
+ */
 async function firstToken(dataDir: string, status: NodeStatusReport): Promise<string | undefined> {
   if (!process.stdout.isTTY || !status.quorum || status.members.length > 1) return undefined;
   // Without a token the next steps name the command that makes one.
@@ -117,7 +126,10 @@ async function firstToken(dataDir: string, status: NodeStatusReport): Promise<st
   return answer?.token;
 }
 
-/** In a process of its own, since the merge changes its effective user id under sudo. */
+/**
+ * Runs `skein kubeconfig --merge` in a separate process, because under sudo the merge changes its
+ * process's effective user id.
+ */
 function mergeKubeconfig(dataDir: string, again: string): Promise<string> {
   const { execPath, execArgv, argv } = process;
   const args = [...execArgv, argv[1] ?? '', 'kubeconfig', '--merge', '--data-dir', dataDir];

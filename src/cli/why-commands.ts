@@ -27,7 +27,10 @@ type Flags = AccessFlags & {
 type Asking = Flags & { readonly isRemote: boolean };
 type Access = Omit<Asking, 'namespace' | 'output'>;
 
-/** For a question that waits for probes. Of the overview, the node gives up a little earlier. */
+/**
+ * The deadline of a question that waits for probes. For the overview, the node's own deadline is
+ * slightly shorter.
+ */
 export const PROBING_DEADLINE_MS = 65_000;
 /** Each question's route on the control socket, and its path below /skein/v1. */
 const QUESTIONS = {
@@ -41,7 +44,10 @@ const QUESTIONS = {
   },
   connection: { method: 'POST', path: '/why/connection', api: 'why/connection' },
 } as const;
-/** Reasons for Unknown that a sound object keeps for good, and which so must not fail a script. */
+/**
+ * The reasons for the severity Unknown that a healthy object can have permanently. They must not
+ * fail a script, so the exit code is 0 for them.
+ */
 const NEVER_PROBED = [
   'NotProbed',
   'OtherController',
@@ -51,7 +57,6 @@ const NEVER_PROBED = [
 ];
 const NAMESPACE_DEFAULT = "(default: that of the kubeconfig's context, or default)";
 
-/** Adds the commands to `program`. */
 export function addWhyCommands(program: Command): void {
   const why = localCommand(
     program,
@@ -85,7 +90,10 @@ export function addWhyCommands(program: Command): void {
   }
 }
 
-/** Flags may also stand between `why` and `connection`. */
+/**
+ * Collects the command's flags, including those typed between `why` and `connection`, and chooses
+ * between the control socket and kubectl.
+ */
 async function askingOf(command: Command): Promise<Asking> {
   for (const [name, value] of Object.entries(command.parent?.opts() ?? {})) {
     if (command.parent?.getOptionValueSource(name) !== 'cli') continue;
@@ -94,7 +102,8 @@ async function askingOf(command: Command): Promise<Asking> {
   }
   const flags = command.opts<Flags>();
   if (flags.site === undefined) return { ...flags, isRemote: usesKubeconfig(command) };
-  // A remedy's command would act on the hub if it were run as it stands.
+  // The user's kubeconfig selects the hub, so a remedy's command that is run as printed would act
+  // on the hub instead of the site.
   if (flags.output === 'text') {
     sayAside(`Asking the site ${flags.site}. Commands below are meant for it.`);
   }

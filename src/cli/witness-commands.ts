@@ -16,7 +16,6 @@ type AtWitness = { readonly dataDir?: string };
 /** A change of the members waits for a quorum, and the witness may be far away. */
 const CHANGE_DEADLINE_MS = 60_000;
 
-/** Adds the commands to `program`. */
 export function addWitnessCommands(program: Command): void {
   const witness = program
     .command('witness')

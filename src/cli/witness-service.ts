@@ -18,8 +18,8 @@ const property = async (name: string): Promise<string> =>
   (await systemctl('show', '--value', `--property=${name}`, WITNESS_UNIT)).trim();
 
 /**
- * Starts and enables the service, which needs no site to run, and waits until it `answers`. A service
- * that fails at its start is stopped.
+ * Starts the service, waits until `answers` returns true, and enables the service. The witness can
+ * run before it has joined any cluster. If the start fails, the service is stopped.
  */
 export async function startWitnessService(answers: () => Promise<boolean>): Promise<void> {
   if (!hasSystemd() || process.getuid?.() !== 0) {

@@ -48,7 +48,7 @@ type Page = {
   readonly items: readonly object[] | null;
 };
 
-/** The path of Skein's own kinds. */
+/** The path of Skein's own API group and version. */
 export const SKEIN_GROUP = '/apis/skein.io/v1';
 
 const PAGE_ITEMS = 250;
@@ -76,7 +76,11 @@ export function isRefusal(error: unknown, ...reasons: readonly string[]): error 
   return error instanceof ApiError && (reasons.length === 0 || reasons.includes(error.reason));
 }
 
-/** Returns `refusal` with `pasteableKubectl` applied. Its message must be Skein's own words. */
+/**
+ * Returns a copy of the error in which `pasteableKubectl` has added the user's cluster flags to the
+ * kubectl commands. Pass only an error whose message Skein wrote, not one that quotes a user's
+ * text.
+ */
 export function withPasteableAdvice({ status, message }: ApiError): ApiError {
   return new ApiError({ ...status, message: pasteableKubectl(message) });
 }

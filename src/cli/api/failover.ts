@@ -12,13 +12,14 @@ export type Connection = {
   readonly namespace: string;
 };
 
-/** A node without power answers nothing, not even a reset. */
+/** A node without power sends nothing, not even a TCP reset, so only a timeout ends the request. */
 const REQUEST_TIMEOUT = '--request-timeout=6s';
 const SERVERS_MAX = 24;
 
 /**
- * Learns the cluster's other servers from the server of the kubeconfig, and rejects if that does not
- * answer. A request then tries each server once, so a write whose answer was lost is repeated.
+ * Asks the kubeconfig's server for the cluster's other servers, and rejects if it does not answer.
+ * Each later request tries the servers in turn, each at most once. So a write whose answer was lost
+ * is sent again, to the next server.
  */
 export async function connectWithFailover(
   flags: KubeconfigFlags,
@@ -51,14 +52,20 @@ export async function connectWithFailover(
   return { api, namespace };
 }
 
-/** Returns undefined for an error that every other server would give too. */
+/**
+ * Returns the error's message if another server might succeed. Returns undefined for an error that
+ * every server would give.
+ */
 function problemOfOneServer(error: unknown): string | undefined {
   if (error instanceof KubectlError) return error.problem;
   if (!isRefusal(error)) return undefined;
   return error.status.code === 429 || error.status.code >= 500 ? error.message : undefined;
 }
 
-/** Only https origins count: kubectl verifies them with the CA before it sends a credential. */
+/**
+ * Returns the origins of the cluster's servers. Only https origins are used, because kubectl
+ * verifies those against the CA before it sends a credential.
+ */
 async function readOrigins(api: ApiClient, server: string): Promise<string[]> {
   const { servers } = await api
     .get<{ servers: readonly ConsoleServer[] }>('/skein/v1/servers')

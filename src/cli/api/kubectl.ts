@@ -32,7 +32,10 @@ type MinifiedKubeconfig = {
   ];
 };
 
-/** A credential plugin of kubectl may wait for its user. */
+/**
+ * The default deadline of a kubectl run. It is long because a credential plugin may wait for the
+ * user to log in.
+ */
 export const KUBECTL_MS = 180_000;
 
 const SERVER_ERROR = /Error from server(?: \((\w+)\))?: (.*)/s;
@@ -148,7 +151,11 @@ function errorFromOutput(output: string): SkeinError {
   return new KubectlError(printable.split('\n').at(-1) ?? '', connectionRemedy(printable));
 }
 
-/** In two cases kubectl blames the server for a connection that it has tried elsewhere. */
+/**
+ * Returns a remedy for the two cases in which a connection error is not the cluster's fault:
+ * kubectl has no cluster configured and falls back to localhost:8080, or it connects through
+ * HTTPS_PROXY.
+ */
 function connectionRemedy(output: string): string | undefined {
   const { KUBECONFIG, HTTPS_PROXY, https_proxy } = process.env;
   if (!/connection to the server|Unable to connect/.test(output)) return undefined;

@@ -27,7 +27,7 @@ export type KubectlProxy = {
 export type ProxyOptions = {
   /** Names the cluster in messages. */
   readonly title: string;
-  /** The server takes it as the field manager of a write that names none. */
+  /** The server uses the user agent as the field manager of a write that names no manager. */
   readonly userAgent: string;
 };
 
@@ -36,8 +36,10 @@ const WARNING = /^299 \S+ "(.*)"$/s;
 const ERROR_CHARACTERS_MAX = 4096;
 
 /**
- * Our end of the input closes however this process ends, so the socket, which needs no credential,
- * never outlives it. `kill 0` signals the script's own process group.
+ * A shell script that runs kubectl only as long as its standard input stays open. Anyone who can
+ * open the proxy's socket needs no credential, so the socket must not outlive this process. However
+ * this process ends, the pipe closes; the script then removes the socket's folder (`$0`) and
+ * signals its own process group with `kill 0`.
  */
 const TIED_TO_INPUT = `
 exec 3<&0
@@ -82,7 +84,10 @@ export function proxyTransport(proxy: KubectlProxy, options: ProxyOptions): Tran
   return (request) => exchange(proxy, options, request);
 }
 
-/** With a file that selects no cluster, kubectl would talk to whatever listens on localhost:8080. */
+/**
+ * Returns an error message if `--kubeconfig` names a file that selects no cluster. With such a
+ * file, kubectl would talk to whatever listens on localhost:8080.
+ */
 async function whyNoServer(flags: KubeconfigFlags): Promise<string | undefined> {
   if (!flags.kubeconfig) return undefined;
   const remedy = 'see whether the file is complete, and has a current-context';
@@ -115,7 +120,8 @@ async function exchange<T>(
   }
   const status = jsonOrUndefined(text) as StatusObject | undefined;
   if (status?.kind === 'Status') throw new ApiError(status);
-  // kubectl reports its own failures like this. Every answer of an API server has an Audit-Id.
+  // `kubectl proxy` reports its own failures as a 500 without an Audit-Id header. Every answer of
+  // an API server has that header.
   if (code === 500 && response.headers['audit-id'] === undefined)
     throw unreachable(text.trim().split('\n')[0] || proxy.lastError());
   throw failure(code, code === 404 ? 'NotFound' : '', text.trim() || `status ${code}`);

@@ -10,9 +10,12 @@ import { splitLine } from './split-line.ts';
 
 type Flags = Partial<AccessFlags> & { readonly namespace?: string; readonly site?: string };
 
-/** The user's shell waits meanwhile. */
+/** The deadline for kubectl. It is short because the user's shell is blocked meanwhile. */
 const DEADLINE_MS = 3000;
-/** Bash inserts a candidate without quotes, and some kinds allow any character in a name. */
+/**
+ * Only names that match this are offered: Bash inserts a candidate without quoting it, and some
+ * kinds allow any character in a name.
+ */
 const PLAIN_NAME = /^\w[\w@:./-]*$/;
 
 /** Returns the lines of the answer. `replaced` is the end of the last word that the shell replaces. */

@@ -4,7 +4,6 @@ import { Argument, type Command } from 'commander';
 import { sayVerbatim } from '../output.ts';
 import { COMPLETE_COMMAND, COMPLETION_SCRIPTS } from './scripts.ts';
 
-/** Adds the commands to `program`. */
 export function addCompletionCommands(program: Command): void {
   program
     .command('completion')

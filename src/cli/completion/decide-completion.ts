@@ -67,7 +67,7 @@ function offerFor(command: Command, { operands, flags }: ScannedWords, current: 
 }
 
 function offerValues(command: Command, { long = '', flags, parseArg }: Option): Offer {
-  // A parser of `oneOf` has its choices.
+  // A parser made by `oneOf` carries its valid values in the property `choices`.
   const { choices } = (parseArg ?? {}) as { readonly choices?: readonly string[] };
   if (choices) return { known: choices.map((word) => ({ word })) };
   const source = helpOf(command)?.flagNames?.[long] ?? FLAG_NAMES[long];

@@ -8,9 +8,10 @@ export const COMPLETE_COMMAND = '__complete';
 export const FILES_ANSWER = ':files';
 
 export const COMPLETION_SCRIPTS = {
-  // Bash ends a word at = and :, so it also passes the part that it is going to replace. It keeps the
-  // quotes of a path such as '/my tools/skein', both in $1 and when it looks up the program's name.
-  // xargs removes the quotes without evaluating anything.
+  // Bash splits words at = and :, so the script also passes $2, the part that Bash will replace. If
+  // the program is typed as a quoted path such as '/my tools/skein', Bash keeps the quotes, both in
+  // $1 and in the name by which it looks up the completion. So the names with a trailing quote are
+  // registered too, and xargs removes the quotes from $1 without evaluating anything.
   bash: `_skein() {
   local word about program
   program=$(xargs printf %s <<< "$1" 2>/dev/null)

@@ -8,7 +8,8 @@ const WORD = new RegExp(`(?:${PART.source})+`, 'gs');
 export function splitLine(line: string, environment: NodeJS.ProcessEnv): string[] {
   const expand = (text: string): string =>
     text.replace(/\$(?:(\w+)|\{(\w+)\})/g, (_, bare, braced) => environment[bare ?? braced] ?? '');
-  // The empty quotes join the last word, or make an empty one.
+  // If the line is empty or ends in whitespace, append '' so that the last word is empty. If that
+  // whitespace is escaped, the quotes join the last word instead and add nothing to it.
   const words = `${line.replaceAll('\\\n', '')}${/(^|\s)$/.test(line) ? "''" : ''}`.match(WORD);
   return (words ?? []).map((word) =>
     word

@@ -11,7 +11,7 @@ export type Example = readonly [purpose: string, line: string];
 const BORROWED_EXAMPLES_MAX = 3;
 const helpByCommand = new WeakMap<Command, CommandHelp>();
 
-/** Call it after all commands are declared. */
+/** Attaches the help in `table` to the commands. Call it after all commands are declared. */
 export function applyHelp(program: Command, table: HelpTable): void {
   const commands = Object.entries(table).map(([path, help]) => {
     const { command, rest } = findCommand(program, path.split(' '));
@@ -55,7 +55,7 @@ function describeExamples(command: Command): string {
   return `\nExamples:\n${blocks.join('\n\n')}`;
 }
 
-/** Leaves out Commander's own `help`, which would get a heading to itself. */
+/** Leaves out Commander's built-in `help` command, which would be listed under its own heading. */
 function visibleCommands(parent: Command): Command[] {
   return new Help().visibleCommands(parent).filter((one) => parent.commands.includes(one));
 }
