@@ -14,9 +14,11 @@ import { nameFlag, openLab, type Report } from './session.ts';
 import { planOf, readState } from './state.ts';
 
 /**
- * The most CPU time for which a node may block one of its event loops in a test. CPU time, because
- * labs share two busy cores, and waiting for a core is no fault of the code. The goal is 100 ms;
- * the watchdog adds up to 50 of earlier turns, and garbage collection on a busy machine the rest.
+ * The most CPU time for which a node may block one of its event loops in a test. The limit is on
+ * CPU time because labs share two busy cores, and waiting for a core is no fault of the code.
+ *
+ * The goal is 100 ms. The watchdog's measurement can include up to 50 ms of earlier turns of the
+ * loop, and the rest allows for garbage collection on a busy machine.
  */
 export const LOOP_CPU_MS_MAX = 300;
 
@@ -81,9 +83,9 @@ export async function labLoadImage(
 }
 
 /**
- * Event loop stalls of a lab's nodes, from the logs of their own watchdogs (src/lib/event-loop/loop-watch.ts).
- * Returns the log lines of all nodes of a lab about stalls beyond the limit, since it was started;
- * none for a missing lab.
+ * Returns the log lines in which a lab's nodes report an event loop stall beyond the limit, since
+ * the lab was started. Each node's watchdog (src/lib/event-loop/loop-watch.ts) writes them. Returns
+ * no lines if the lab does not exist.
  */
 export async function longStalls(name: string, cpuMsMax = LOOP_CPU_MS_MAX): Promise<string[]> {
   const state = await readState(name);

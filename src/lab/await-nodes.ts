@@ -6,7 +6,10 @@ import type { Report } from './session.ts';
 import { statusOf } from './status.ts';
 import { pause } from './wait.ts';
 
-/** For the next node to become Ready or a voter; all of them answer by then. */
+/**
+ * How long to wait for one more node to become Ready or a voter. The Skein processes of all hosts
+ * already answer when this wait begins.
+ */
 const READY_DEADLINE_MS = 180_000;
 const POLL_MS = 100;
 

@@ -77,7 +77,7 @@ export async function ensureSkein(
 }
 
 async function skeinArguments(lab: LabSession, host: HostPlan): Promise<string[]> {
-  // Hosts share the machine's cgroups: each has its pods below its own.
+  // All hosts share the machine's cgroup tree, so each host gets its own root for its pods.
   const own = [
     `--advertise-address=${advertisedAddresses(host).join(',')}`,
     `--cgroup-root=${cgroupOf(lab.plan, host)}`,
@@ -88,8 +88,9 @@ async function skeinArguments(lab: LabSession, host: HostPlan): Promise<string[]
 }
 
 /**
- * True if the host must create its cluster: only the first one, unless there is a cluster already;
- * then it was reset, and joins like any other.
+ * True if the host must create its cluster instead of joining it. Only the cluster's first host
+ * does, and only if no host has joined yet. Otherwise the first host has been reset, and joins like
+ * any other.
  */
 async function createsCluster(lab: LabSession, host: HostPlan): Promise<boolean> {
   const { hosts } = onlyCluster(lab.plan, host.cluster);

@@ -6,7 +6,10 @@ import { type HostPlan, type LabPlan, nodesOf } from './plan.ts';
 /** A cluster beside the main one. */
 export type FurtherCluster = { readonly name: string; readonly hosts: readonly string[] };
 
-/** The cluster of all hosts that no other one names, and of the witness and the hollow workers. */
+/**
+ * The default cluster. It has every host that no other cluster names, the witness, and the hollow
+ * workers.
+ */
 export const MAIN_CLUSTER = 'main';
 const NAME = /^[a-z]([a-z0-9-]{0,30}[a-z0-9])?$/;
 

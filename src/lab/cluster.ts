@@ -1,6 +1,6 @@
 /**
  * A cluster of a running lab, for tests and chaos runs: its hosts, its leader, and every fault as a
- * method. A method that takes a host takes those of the lab's other clusters too.
+ * method. Methods that take a host also accept the hosts of the lab's other clusters.
  */
 
 import { type ChildProcess, spawn } from 'node:child_process';
@@ -62,7 +62,9 @@ export class LabCluster {
     return nodesOf(this.#ownPlan).map(({ name }) => name);
   }
 
-  /** The name of the witness' host, which every fault takes too; undefined without one. */
+  /**
+   * The name of the witness' host, which the fault methods accept too; undefined without a witness.
+   */
   get witness(): string | undefined {
     return this.#ownPlan.hosts.find(({ isWitness }) => isWitness)?.name;
   }

@@ -1,6 +1,7 @@
 /**
- * A file system of its own for a host's data directory. Unlike the shim's faults, its own hit every
- * program: it fills up, and a power cut loses all that was not synced, also of volumes.
+ * A separate XFS file system for a host's data directory. The shim's faults affect only the Skein
+ * process, but this disk's faults affect every program: the disk can fill up, and a power cut loses
+ * all unsynced writes, including those to volumes.
  */
 
 import { mkdir, realpath, rename, rm, rmdir } from 'node:fs/promises';
@@ -23,7 +24,7 @@ for size in 256M 16M 1M 64K 4K; do
   while fallocate -o "$(stat -c %s "$1")" -l $size "$1"; do :; done
 done`;
 
-/** Makes the disk if it is missing, and mounts it unless it is. */
+/** Creates the disk if it is missing, and mounts it unless it is mounted. */
 export async function ensureDataDisk(host: Host, sizeMib: number): Promise<void> {
   if (await isMounted(host)) return;
   const image = imageOf(host);
@@ -61,7 +62,8 @@ export const unfillDataDisk = (host: Host): Promise<void> => rm(ballastOf(host),
 export async function releaseDataDisk(host: Host): Promise<void> {
   if (!(await exists(imageOf(host)))) return;
   if (await isMounted(host)) await runCommand('umount', ['--lazy', pointOf(host)]);
-  // Hosts that were started later have inherited the mount, and lose it with its mount point.
+  // Hosts that were started later have inherited this mount in their own mount namespaces. Removing
+  // the mount point unmounts it there too.
   await rmdir(pointOf(host)).catch(ifMissing(undefined));
   const isFree = async () => (await runCommand('losetup', ['-j', imageOf(host)])) === '';
   await waitUntil(`the last user of ${pointOf(host)} to end`, isFree);

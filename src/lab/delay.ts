@@ -129,6 +129,7 @@ async function waitForDevice(plan: LabPlan, id: ProcessId): Promise<void> {
 export async function stopDelayLine(plan: LabPlan): Promise<void> {
   const remove = ['nft', 'add table netdev skein_delay; delete table netdev skein_delay'];
   await runCommand('ip', ['netns', 'exec', plan.switchNetns, ...remove]);
-  // An interrupted command may not have saved its pid.
+  // Find the delay line by its command line, since an interrupted command may not have saved its
+  // pid.
   await endAllIn(plan.switchNetns, JSON.stringify(DELAY_DEVICE));
 }

@@ -16,7 +16,7 @@ export function daemonEnvironment(machine: NodeJS.ProcessEnv): Record<string, st
 
 /**
  * Returns the arguments of `env` for a command that a user runs on a host. The command keeps the
- * user's variables, except those that are only true on the machine.
+ * user's variables, except those that refer to the machine's own daemons, session or proxies.
  */
 export function commandEnvironment(machine: NodeJS.ProcessEnv): string[] {
   const dropped = Object.keys(machine).filter(
@@ -25,7 +25,7 @@ export function commandEnvironment(machine: NodeJS.ProcessEnv): string[] {
   return [
     ...dropped.map((name) => `--unset=${name}`),
     `HOME=${HOST_HOME}`,
-    // The lab writes a kubeconfig for all hosts.
+    // The lab writes one kubeconfig for all hosts, so a node need not write its own.
     'SKEIN_WRITE_KUBECONFIG=false',
   ];
 }

@@ -11,7 +11,10 @@ import type { HollowState } from './state.ts';
 
 const STOP_DEADLINE_MS = 120_000;
 
-/** Ends their processes; with `wholeHost` their addresses fall silent first, as in a power cut. */
+/**
+ * Stops the named workers as if their processes were killed. With `wholeHost`, their packets are
+ * dropped first, as in a power cut.
+ */
 export function labHollowKill(
   name: string,
   words: readonly string[],
@@ -31,7 +34,7 @@ export function labHollowKill(
   });
 }
 
-/** Drops all their packets; they go on running. */
+/** Drops all packets from and to the named workers, which keep running. */
 export function labHollowCut(name: string, words: readonly string[]): Promise<void> {
   return onLab(name, (lab) => {
     const hollow = hollowOf(lab);
@@ -39,7 +42,7 @@ export function labHollowCut(name: string, words: readonly string[]): Promise<vo
   });
 }
 
-/** Ends their cuts. Killed workers stay down. */
+/** Ends the cuts of the named workers. Killed workers stay down. */
 export function labHollowHeal(name: string, words: readonly string[]): Promise<void> {
   return onLab(name, (lab) => {
     const hollow = hollowOf(lab);
@@ -48,7 +51,9 @@ export function labHollowHeal(name: string, words: readonly string[]): Promise<v
   });
 }
 
-/** Replaces the lists that are given, in one transaction of the firewall. */
+/**
+ * Replaces the lists of cut and powered-off workers that `change` has, in one nftables transaction.
+ */
 export async function setHollowFaults(
   lab: LabSession,
   change: Partial<Pick<HollowState, 'cut' | 'off'>>,

@@ -6,14 +6,20 @@ import { HOLLOW_PREFIX, type HollowSpec } from './hollow/protocol.ts';
 
 export type HollowSize = { readonly nodes: number; readonly zones: number };
 
-/** Routed only within a lab, so all labs have the same. */
+/** The workers' addresses. They are routed only within a lab, so all labs use the same range. */
 export const HOLLOW_CIDR = '10.78.0.0/20';
 const HOLLOW_NODES_MAX = 2000;
 const ZONES_MAX = 26;
-/** With more, a burst of work would delay their answers until replicas take them for dead. */
+/**
+ * The workers of a process share one event loop. With more of them, a burst of work would delay
+ * their answers until the replicas consider them dead.
+ */
 const WORKERS_PER_PROCESS = 250;
 
-/** Throws config-invalid if a lab that has `had` cannot have `size`. */
+/**
+ * Throws config-invalid if the size is out of range, or cannot be reached from the lab's current
+ * size `had`: workers can only be added, and the number of zones is fixed.
+ */
 export function checkHollowSize({ nodes, zones }: HollowSize, had: HollowSize | undefined): void {
   const refuse = (text: string) => new SkeinError('config-invalid', text);
   if (nodes < 1 || nodes > HOLLOW_NODES_MAX) {
@@ -33,7 +39,7 @@ export function checkHollowSize({ nodes, zones }: HollowSize, had: HollowSize | 
 
 export const hollowName = (n: number): string => `${HOLLOW_PREFIX}${n}`;
 const hollowAddress = (n: number): string => nthAddress(HOLLOW_CIDR, n);
-/** The number of the process, from 1. */
+/** The number of the process that runs worker `n`. Both count from 1. */
 export const processOf = (n: number): number => Math.ceil(n / WORKERS_PER_PROCESS);
 
 export function hollowSpec(n: number, { zones }: HollowSize): HollowSpec {
@@ -62,7 +68,10 @@ export function selectHollow(words: readonly string[], size: HollowSize): number
   return [...new Set(selected)];
 }
 
-/** The nftables rules of their namespace that drop all packets from and to these workers. */
+/**
+ * The nftables rules for the hollow workers' namespace that drop all packets from and to the
+ * workers in `cut`.
+ */
 export function hollowCutRuleset(cut: readonly number[]): string {
   const listed = cut.length === 0 ? '' : `elements = { ${cut.map(hollowAddress).join(', ')} }`;
   return `table ip skein_lab

@@ -18,7 +18,7 @@ import { pause, waitUntil } from './wait.ts';
 
 export type LabHollowOptions = {
   readonly name: string;
-  /** How many the lab has afterwards. */
+  /** The number of hollow workers that the lab has afterwards. */
   readonly nodes: number;
   /** Default 3, or as many as the lab has. */
   readonly zones?: number | undefined;
@@ -27,13 +27,13 @@ export type LabHollowOptions = {
 
 const PROGRAM = fileURLToPath(new URL('./hollow/main.ts', import.meta.url));
 const ZONES = 3;
-/** Each has room for 2,048 nodes or more. */
+/** The pod ranges that the error message suggests adding. Each has room for 2,048 nodes or more. */
 const FURTHER_RANGE = { IPv4: '10.248.0.0/13', IPv6: 'fd00:10:248::/52' } as const;
 const PROCESS_DEADLINE_MS = 60_000;
 const START_DEADLINE_MS = 600_000;
-/** For the next worker to become Ready. */
+/** How long to wait for one more worker to become Ready. */
 const READY_DEADLINE_MS = 120_000;
-/** The status lists all nodes, at the leader's expense. */
+/** Polling is slow because each status request makes the leader list all nodes. */
 const POLL_MS = 1500;
 
 /** Adds the missing hollow workers, starts and heals all, and resolves when their Nodes are Ready. */

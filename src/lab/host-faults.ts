@@ -1,7 +1,7 @@
 /**
  * Faults of one host's disk and wall clock. The host's Skein process runs with a preloaded shim
- * (fault-shim.c) that reads its faults from a control block, a file of one page. It is the only
- * state: a fault remains when the process ends, like that of a broken disk.
+ * (fault-shim.c) that reads its faults from a control block, a file of one page. That file is the
+ * only record of the faults, so a fault remains when the process ends, like that of a broken disk.
  */
 
 import { mkdir, rename } from 'node:fs/promises';

@@ -10,7 +10,7 @@ import type { HostProcesses } from './state.ts';
 type Found = ProcessId & {
   /** Number of nested pid namespaces, including the machine's. */
   readonly levels: number;
-  /** Its pid in the innermost one. */
+  /** The process's pid in its innermost pid namespace. */
   readonly innerPid: number;
   readonly command: string;
 };
@@ -48,7 +48,7 @@ async function describe(pid: number): Promise<Found | undefined> {
   return { ...id, levels: pids.length, innerPid: Number(pids.at(-1)), command };
 }
 
-/** Finds the processes of a host that a lab's state contains. */
+/** Finds the processes of a host that a lab's state records: its init, dockerd and Skein. */
 export async function findHostProcesses(netns: string): Promise<HostProcesses> {
   const own = (await processesIn(netns)).filter(({ levels }) => levels === HOST_LEVELS);
   const idOf = (found: Found | undefined): ProcessId | undefined =>

@@ -12,11 +12,17 @@ import { enterHost } from './host.ts';
 export type HostProxies = {
   /** NAME=value, for the host's Skein. */
   readonly variables: readonly string[];
-  /** The names of the other variables. Their values are left out, as a URL may hold a password. */
+  /**
+   * The names of the variables whose proxy the host cannot reach. Their values are left out, as a
+   * URL may hold a password.
+   */
   readonly unreachable: readonly string[];
 };
 
-/** The lab's switch silently drops packets for other networks. */
+/**
+ * The timeout for connecting to a proxy. The lab's switch silently drops packets for other
+ * networks, so an attempt to reach an outside proxy would otherwise hang.
+ */
 const CONNECT_SECONDS = '2';
 
 /** Sorts this process's proxy variables by whether the host reaches their proxy. */

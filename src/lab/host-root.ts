@@ -10,7 +10,7 @@ import { HOST_HOME } from './environment.ts';
 import { type MachineFiles, MERGED } from './machine-files.ts';
 import type { HostPlan } from './plan.ts';
 
-/** Mount points of their own, so that a user can remount one without the other. */
+/** Each of these is a separate mount point, so that a user can remount one without the other. */
 const DATA_DIRECTORIES = ['/var/lib/docker', DEFAULT_DATA_DIR];
 const DIRECTORIES = [
   ...[...MERGED, ...DATA_DIRECTORIES, HOST_HOME, '/dev', '/proc', '/run', '/sys'],
@@ -29,7 +29,10 @@ const SYSTEM_FILES = [
 ];
 /** Mounts below /sys that describe the shared kernel. */
 const KERNEL_MOUNTS = ['/sys/fs/cgroup', '/sys/fs/selinux', '/sys/kernel/security'];
-/** A node reads its registry logins from /root/.docker, whatever HOME says. */
+/**
+ * Hidden behind an empty tmpfs. A node reads its registry logins from /root/.docker whatever HOME
+ * says, and would otherwise use the machine's.
+ */
 const CREDENTIALS = ['/root/.docker'];
 
 /** Returns the shell commands that make a host's root the root of their new mount namespace. */
@@ -38,7 +41,8 @@ export function rootScript(host: HostPlan, machine: MachineFiles): string[] {
   return [
     'mount --make-rprivate /',
     `mkdir -p ${root}`,
-    // Unbindable, or the host would contain its own mounts a second time, in the lab's directory.
+    // Make the root unbindable. The lab's directory is mounted into the host, which would otherwise
+    // see its own mounts there a second time.
     `mount --rbind --make-unbindable ${root} ${root}`,
     `cd ${root}`,
     ...ownFiles(host),
@@ -50,7 +54,7 @@ export function rootScript(host: HostPlan, machine: MachineFiles): string[] {
     'pivot_root . run/machine',
     'umount --lazy /run/machine',
     'rmdir /run/machine',
-    // As systemd does. A pod can have mount propagation only from a shared mount.
+    // Make all mounts shared, as systemd does. A pod's mount propagation needs a shared mount.
     'mount --make-rshared /',
   ];
 }
@@ -77,7 +81,8 @@ function ownFiles({ name }: HostPlan): string[] {
     `for path in ${SYSTEM_FILES.map((file) => `etc/${file}`).join(' ')}; do`,
     '  if [ -e /$path ] && ! has $path; then cp -RH --preserve=mode /$path $path; fi',
     'done',
-    // A machine may have its only CNI plugins in /opt/cni, to which a host's add-ons write.
+    // A host does not see the machine's /opt/cni, because add-ons write there. Give the host a copy
+    // if the machine has CNI plugins nowhere else.
     'if [ -d /opt/cni/bin ] && ! has opt/cni && ! has /usr/lib/cni && ! has /usr/libexec/cni; then',
     '  mkdir opt/cni && cp -RH /opt/cni/bin opt/cni/bin',
     'fi',

@@ -86,17 +86,22 @@ export async function killHost(
   { init }: HostProcesses,
 ): Promise<void> {
   await signalProcess(init, 'SIGKILL');
-  // A pause that ended on the host has left its nsenter stopped, which is outside.
+  // nsenter runs outside the host's pid namespace, and stops itself when its child is paused. If
+  // the child was resumed from inside the host, nsenter is still stopped, so resume it.
   for (const process of await processesIn(host.netns)) await signalProcess(process, 'SIGCONT');
   await thawContainers(plan, host);
   const gone = await waitGone(init, START_DEADLINE_MS);
   await endAllIn(host.netns);
-  // An nsenter that has stopped with its child reaps nothing, and init cannot end before it does.
+  // A stopped nsenter does not reap its child, and init cannot exit until that child is reaped.
+  // `endAllIn` has killed any such nsenter, so wait for init once more.
   if (gone || (await waitGone(init, START_DEADLINE_MS))) return;
   throw new SkeinError('deadline-exceeded', `process ${init?.pid} of a host outlives SIGKILL`);
 }
 
-/** With cgroup v1 a process that a pod-failure, a backup or `docker pause` froze dies only then. */
+/**
+ * Thaws the containers that a pod-failure fault, a backup or `docker pause` has frozen. With cgroup
+ * v1, a frozen process dies of SIGKILL only after it is thawed.
+ */
 async function thawContainers(plan: LabPlan, host: HostPlan): Promise<void> {
   const root = `/sys/fs/cgroup/freezer${cgroupOf(plan, host)}`;
   for (const file of await linesOf('find', [root, '-name', 'freezer.state'])) {

@@ -1,4 +1,7 @@
-/** The kubeconfig of a lab's cluster: a context per host; the current one's host answers. */
+/**
+ * The kubeconfig of a lab's cluster. It has a context for each host, and its current context is a
+ * host that answered when the file was written.
+ */
 
 import { chmod, chown, mkdir, stat, writeFile } from 'node:fs/promises';
 import { callControl } from '../control/client.ts';
@@ -63,7 +66,7 @@ export async function writeKubeconfig(
   throw new SkeinError('peer-unreachable', 'no host of the lab answers', { cause: failure });
 }
 
-/** After `sudo skein lab up`, the user runs kubectl without sudo. */
+/** Gives the kubeconfig to the user who ran `sudo skein lab up`, so that kubectl needs no sudo. */
 async function giveToSudoUser({ dir }: LabPlan, path: string): Promise<void> {
   const user = sudoUser();
   if (user === undefined) return;
@@ -92,7 +95,8 @@ export function spreadContexts(
       cluster: {
         ...cluster,
         server: `https://${joinHostPort(host.address, port)}`,
-        // The certificate is that of the replica behind a worker, or for an address behind NAT.
+        // The server's certificate does not name this address if the host is a worker, which
+        // forwards to a replica, or if it is behind NAT. So verify the name `kubernetes` instead.
         ...((workers.includes(host.name) || host.nat) && { 'tls-server-name': 'kubernetes' }),
       },
     })),

@@ -16,7 +16,7 @@ const POLL_MS = 20;
 /** A probe without an answer is given up after this share of the deadline. */
 const PROBE_SHARE = 1 / 4;
 const LOG_LINES_QUOTED = 5;
-/** What systemd gives to a service. */
+/** The umask that systemd gives to a service. */
 const DAEMON_UMASK = 0o022;
 
 export type Launch = {

@@ -47,7 +47,7 @@ export type LabUpOptions = LabDaemons & {
   readonly nodes: number;
   /** Further hosts, which join as untrusted workers. Default 0. */
   readonly workers?: number;
-  /** A further host, `witness`, which runs one. Default false. */
+  /** Adds a host named `witness`, which runs a witness. Default false. */
   readonly witness?: boolean;
   /** Extra flags for that witness. Default none. */
   readonly witnessFlags?: readonly string[] | undefined;
@@ -59,7 +59,7 @@ export type LabUpOptions = LabDaemons & {
   readonly faults?: boolean;
   /** Gives each host of a new lab a data disk of this size. Default: they share the machine's. */
   readonly diskMib?: number;
-  /** Of hosts, pods and Services. Default ipv4, or those of the lab that exists. */
+  /** The IP families of hosts, pods and Services. Default ipv4, or those of the existing lab. */
   readonly ipFamilies?: LabFamilies | undefined;
   /** NAT routers, each with its hosts. Default none, or those of the lab that exists. */
   readonly nats?: readonly NatSite[] | undefined;
@@ -71,8 +71,9 @@ export type LabUpOptions = LabDaemons & {
 };
 
 /**
- * Flags for labs: hosts are killed on purpose, so controllers react sooner than after five minutes.
- * The disk is shared with the machine: its usage must not evict pods or delete images.
+ * Flags for every node of a lab. Hosts are killed on purpose, so pods tolerate a lost node for 2 s
+ * instead of five minutes. The disk is shared with the machine, so its usage must not evict pods or
+ * delete images.
  */
 const LAB_FLAGS = [
   '--default-toleration-seconds=2',
@@ -135,7 +136,8 @@ export async function labUp(options: LabUpOptions): Promise<string> {
     await setProgram(lab, lab.plan.hosts, options.program);
     report('starting Skein');
     const starts = clustersOf(lab.plan).map((cluster) => startCluster(lab, cluster, options));
-    // No start may outlive the lock.
+    // Wait for all starts before reporting a failure, so that none runs on after the lab's lock is
+    // released.
     await Promise.allSettled(starts);
     await Promise.all(starts);
     return kubeconfigPath(lab.plan);

@@ -111,7 +111,8 @@ async function setCuts(lab: LabSession, { cuts, oneWayCuts }: LinkCuts): Promise
   const distinct = { cuts: distinctPairs(cuts), oneWayCuts };
   await applyCuts(lab.plan, droppedDirections(distinct));
   await lab.save(distinct);
-  // Slowed frames bypass the bridge and its cuts.
+  // Delayed frames bypass the bridge and its cuts, so the delay rules must be rebuilt to leave out
+  // the directions that are now cut.
   if (lab.state.delays.length > 0) await setDelays(lab, lab.state.delays);
 }
 

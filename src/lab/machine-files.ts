@@ -24,18 +24,27 @@ export type MachineFiles = {
 /** The `skein` that runs the lab. */
 export const LAUNCHER = fileURLToPath(new URL('../../scripts/skein', import.meta.url));
 
-/** A host has these directories for itself, but it also sees the machine's directories in them. */
+/**
+ * A host has its own version of these directories, into which the machine's subdirectories are
+ * mounted.
+ */
 export const MERGED = ['/', '/opt', '/srv', '/mnt', '/media'];
-/** Nothing of the machine's appears in these directories. Nodes and add-ons write to those in /opt. */
+/**
+ * A host does not see the machine's contents of these directories, apart from the writable paths
+ * below them. The entries in /opt are hidden because nodes and add-ons write to them.
+ */
 const HIDDEN = [
   ...['/dev', '/etc', '/lost+found', '/proc', '/run', '/sys', '/var'],
   ...['/opt/cni', '/opt/containerd', '/opt/local-path-provisioner'],
 ];
 const WRITABLE = ['/home', '/root', '/tmp', '/var/cache', '/var/tmp'];
-/** A file system of these types can hang, or refuse root, and no host may wait for it to boot. */
+/**
+ * Mounts of these types are skipped: they can hang or refuse access to root, and must not block a
+ * host's boot.
+ */
 const REMOTE_TYPE = /^(autofs|ceph|cifs|fuse(\..*)?|nfs4?|smb3)$/;
 
-/** Returns what a host that boots now is to see. */
+/** Returns the machine's directories and links that a host booting now should see. */
 export async function findMachineFiles(): Promise<MachineFiles> {
   const mounts = await readMounts();
   const remote = mounts.filter(({ type }) => REMOTE_TYPE.test(type)).map(({ point }) => point);
@@ -57,7 +66,8 @@ export async function findMachineFiles(): Promise<MachineFiles> {
 }
 
 async function writableDirectories(): Promise<string[]> {
-  // Skein keeps compiled code in its installation. The built product is a folder of the checkout.
+  // The installation must be writable, because Skein caches compiled code in it. If the program
+  // runs from `dist`, use the checkout that contains that folder.
   const installation = LAUNCHER.replace(/(\/dist)?\/scripts\/skein$/, '');
   const wanted = [...WRITABLE, tmpdir(), installation, labRoot()];
   // A directory behind a symbolic link is used under both of its paths.

@@ -9,11 +9,13 @@ export type NatSite = {
   readonly hosts: readonly string[];
   /** Default cone. */
   readonly kind?: NatKind | undefined;
-  /** The last byte of its outer addresses. Default: 100 plus its position, from 1. */
+  /**
+   * The last byte of the router's outer addresses. Default: 101 for the first router, and so on.
+   */
   readonly outerByte?: number | undefined;
 };
 
-/** The same behind every router, as in most homes and shops. */
+/** The private subnets. They are the same behind every router, as in most homes and shops. */
 const PRIVATE_CIDRS: Readonly<Record<IpFamily, string>> = {
   IPv4: '192.168.77.0/24',
   IPv6: 'fd78::/64',
@@ -94,8 +96,8 @@ export function natRuleset(plan: LabPlan, router: RouterPlan): string {
   const outbound = isOneToOne
     ? mappings.map(({ outer, inner, ip }) => `${ip} saddr ${inner} snat ${ip} to ${outer}`)
     : [router.kind === 'symmetric' ? 'masquerade fully-random' : 'masquerade'];
-  // A packet that reached the router itself would get a conntrack entry, and take the port that a
-  // cone NAT has to keep for its host.
+  // The chain `to_router` drops TCP and UDP packets for the router itself. Such a packet would get
+  // a conntrack entry, which would occupy the port that a cone NAT has to keep for its host.
   return `table inet skein_nat
 delete table inet skein_nat
 table inet skein_nat {

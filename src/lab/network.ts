@@ -12,7 +12,10 @@ import { attachmentOf, hostsBehind, LAN, natRuleset, routersOf } from './nat-pla
 import { type HostPlan, hostOf, type LabPlan, type RouterPlan } from './plan.ts';
 
 const BRIDGE = 'br0';
-/** Without one of its own the bridge takes a port's, and changes it when that host loses power. */
+/**
+ * The bridge's fixed MAC address. Without one, a bridge takes the address of one of its ports, and
+ * changes it when that port's host loses power.
+ */
 const GATEWAY_MAC = '02:77:00:00:00:01';
 const UPLINK_PORT = 'p-machine';
 
@@ -163,7 +166,8 @@ async function ensureRouter(plan: LabPlan, router: RouterPlan): Promise<void> {
       netns,
     );
   }
-  // Deprecated addresses are never chosen as a source.
+  // The router also holds its hosts' addresses on the lab's link. `preferred_lft 0` marks them as
+  // deprecated, so that the router never chooses them as a source address.
   const ofHosts = hostsBehind(plan, router)
     .flatMap(({ addresses }) => addresses)
     .map((address) => `addr replace ${hostCidr(address)} dev eth0 preferred_lft 0`);
@@ -224,8 +228,9 @@ async function routeToHollow({ hollowHost }: LabPlan, hosts: readonly HostPlan[]
  */
 export async function changeAddress(plan: LabPlan, host: HostPlan): Promise<void> {
   if (!(await namespaces()).has(host.netns)) return;
-  // Delete the old one first: Linux deletes secondary addresses of a subnet with the first one. Its
-  // routes are deleted as well.
+  // Delete the old address before adding the new one. A second address in the same subnet would be
+  // a secondary, which Linux deletes together with the first. The flush also deletes the routes, so
+  // they are added again.
   await ipBatch([`addr flush dev eth0 scope global`, ...addressHost(plan, host)], host.netns);
   await routeToHollow(plan, [host]);
 }
@@ -256,8 +261,8 @@ export async function removeSwitch(plan: LabPlan): Promise<void> {
 }
 
 /**
- * Returns the bridge's nftables rules that drop frames from one port to another, for pairs of them.
- * Pure.
+ * Returns the bridge's nftables rules that drop frames in the given directions, each a pair of
+ * sending and receiving port. Pure.
  */
 export function cutRuleset(directions: readonly (readonly [string, string])[]): string {
   const elements = directions.map(([from, to]) => `"${from}" . "${to}"`);
@@ -276,7 +281,8 @@ table bridge skein_lab {
 
 /**
  * Replaces all cuts by exactly these directions (sender, receiver), in one transaction for each
- * bridge. A cut that leaves a router holds for all hosts behind it.
+ * bridge. A cut between a host behind a NAT router and a host elsewhere affects all hosts behind
+ * that router.
  */
 export async function applyCuts(
   plan: LabPlan,

@@ -20,8 +20,9 @@ export type SubnetPlan = {
 };
 
 /**
- * `cone` keeps a sender's port for all destinations, and `symmetric` draws one for each; both admit
- * only replies. `one-to-one` gives each host an outer address that admits everything, as clouds do.
+ * `cone` keeps a sender's port for all destinations, and `symmetric` picks a random port for each
+ * destination; both admit only replies. `one-to-one` gives each host an outer address that admits
+ * everything, as clouds do.
  */
 export const NAT_KINDS = ['cone', 'symmetric', 'one-to-one'] as const;
 export type NatKind = (typeof NAT_KINDS)[number];
@@ -29,10 +30,10 @@ export type NatKind = (typeof NAT_KINDS)[number];
 export type RouterPlan = {
   readonly kind: NatKind;
   readonly netns: string;
-  /** Its port on the lab's switch. */
+  /** The router's port on the lab's switch. */
   readonly port: string;
   readonly mac: string;
-  /** One in each of the lab's subnets. */
+  /** One address in each of the lab's subnets. */
   readonly outerAddresses: readonly string[];
   /** The default gateways of its hosts. */
   readonly gateways: readonly string[];
@@ -50,7 +51,10 @@ export type HostPlan = {
   readonly name: string;
   /** The first of `addresses`. */
   readonly address: string;
-  /** One in each of the lab's subnets. Behind NAT only the machine reaches the host at them. */
+  /**
+   * One address in each of the lab's subnets. Behind cone or symmetric NAT, only the machine can
+   * reach the host at these addresses.
+   */
   readonly addresses: readonly string[];
   /** Network namespace of the host. */
   readonly netns: string;
@@ -63,7 +67,7 @@ export type HostPlan = {
   readonly nat?: NatPlan;
   /** Only for a host outside the main cluster. */
   readonly cluster?: string;
-  /** It runs a witness instead of a node, and no Docker. */
+  /** Set if the host runs a witness instead of a node, and no Docker. */
   readonly isWitness?: true;
 };
 
@@ -205,9 +209,9 @@ export function hostOf(plan: LabPlan, name: string): HostPlan {
 }
 
 /**
- * Returns the lowest index that no lab has taken; throws when all 256 are. A lab's subnet hides the
- * same addresses in the machine's `networks`, so the index avoids them. A route that covers all labs,
- * such as a VPN's 10.0.0.0/8, cannot be avoided.
+ * Returns the lowest free index among those whose subnet overlaps the fewest of the machine's
+ * `networks`, since a lab's subnet makes the same addresses elsewhere unreachable. A route that
+ * covers all labs, such as a VPN's 10.0.0.0/8, cannot be avoided. Throws when all 256 are taken.
  */
 export function freeIndex(taken: ReadonlySet<number>, networks: readonly string[] = []): number {
   const overlaps = (index: number) =>
@@ -229,7 +233,7 @@ function planSubnet(family: IpFamily, index: number): SubnetPlan {
   };
 }
 
-/** Returns the last byte of an address; undefined if it is none. */
+/** Returns the last byte of an IP address; undefined if the text is not an address. */
 export function lastByte(address: string): number | undefined {
   const value = parseIp(address);
   return value === undefined ? undefined : Number(value % 256n);

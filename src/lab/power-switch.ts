@@ -15,7 +15,10 @@ import type { HostPlan, LabPlan } from './plan.ts';
 
 const PROGRAM = fileURLToPath(new URL('./power-cycle.ts', import.meta.url));
 
-/** The shell ends with the host, whose init holds the FIFO's other end. */
+/**
+ * Starts the shell that waits at the host's FIFO. The host's init holds the FIFO's other end, so
+ * the shell exits when the host dies.
+ */
 export async function connectPowerSwitch(
   plan: LabPlan,
   host: HostPlan,

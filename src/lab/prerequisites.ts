@@ -23,8 +23,9 @@ export async function checkRights(): Promise<void> {
 }
 
 /**
- * For a lab that has no state: throws config-invalid if a lab of that name runs all the same. Its
- * state is then below another SKEIN_LAB_DIR, a variable that sudo drops.
+ * Call this when no state was found for the lab. Throws config-invalid if a lab of that name is
+ * running nevertheless. Its state is then below another SKEIN_LAB_DIR, which happens easily because
+ * sudo drops that variable.
  */
 export async function refuseLabElsewhere(name: string): Promise<void> {
   const largest = planLab({ root: labRoot(), name, index: 0, nodes: LAB_NODES_MAX, witness: true });
@@ -46,13 +47,15 @@ export async function refuseLabElsewhere(name: string): Promise<void> {
 export async function vacateContainerCgroup(): Promise<void> {
   // Every group of cgroup v2 has this file, except the machine's root.
   if (!(await exists(`${CGROUPS}/cgroup.type`))) return;
-  // An init system has emptied the root itself, and decides which controllers it passes on.
+  // If the root group is empty and we did not empty it, an init system did. Leave it to that system
+  // to decide which controllers are passed on.
   if ((await processesOfRoot()).length === 0 && !(await exists(`${CGROUPS}/init`))) return;
   await mkdir(`${CGROUPS}/init`, { recursive: true });
   for (let round = 0; round < VACATE_ROUNDS_MAX; round++) {
     for (const pid of await processesOfRoot()) await writeUnless('ESRCH', 'init/cgroup.procs', pid);
-    // A node would move its daemons into the root group. Once the root passes its controllers on,
-    // the kernel refuses that. This write fails if a process has forked since the list was read.
+    // Enable the controllers for the child groups. That also makes the kernel refuse processes in
+    // the root group, where a node would otherwise move its daemons. The write fails with EBUSY if
+    // a process has forked since the list was read; the next round then moves that process.
     const controllers = await readFile(`${CGROUPS}/cgroup.controllers`, 'utf8');
     const enabled = controllers.replace(/\S+/g, '+$&');
     if (await writeUnless('EBUSY', 'cgroup.subtree_control', enabled)) return;

@@ -56,7 +56,8 @@ export async function waitForDockerd(
   { init, dockerd }: { readonly init: ProcessId; readonly dockerd: ProcessId },
 ): Promise<void> {
   const { dockerAt } = await import('../lib/docker-client.ts');
-  // Its own, so that a ping without an answer does not keep this process alive.
+  // Use a separate HTTP agent and destroy it afterwards, so that an unanswered ping does not keep
+  // this process alive.
   const agent = new http.Agent();
   const client = dockerAt(pathInHost(init, '/run/docker.sock'), { agent });
   const waiting = {
@@ -107,7 +108,10 @@ export async function startSkein(
   return childOf(await launch(start), start);
 }
 
-/** Throws config-invalid if the machine's `path` is in a directory that the host has for itself. */
+/**
+ * Throws config-invalid if the host cannot see the machine's `path`, because that directory is not
+ * mounted into the host.
+ */
 export async function checkVisible(init: ProcessId, flag: string, path: string): Promise<void> {
   if (await exists(pathInHost(init, path))) return;
   const remedy = 'keep the program below /home, /root, /tmp or /usr';

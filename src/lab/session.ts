@@ -66,7 +66,10 @@ export class LabSession {
     if (Object.keys(missed).length > 0) await this.saveHost(host, missed);
   }
 
-  /** Takes over the processes that a NodeChaos has started in place of saved ones. Saves nothing. */
+  /**
+   * Where a saved process has ended, adopts the process that a NodeChaos has started in its place.
+   * Changes only the state in memory.
+   */
   async adoptSuccessors(): Promise<void> {
     for (const host of this.#plan.hosts) {
       const known = this.processesOf(host);

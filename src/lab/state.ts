@@ -58,7 +58,7 @@ export type LabState = LabDaemons & {
   readonly nodes: number;
   /** Default false. */
   readonly witness?: boolean;
-  /** So many of the last hosts are untrusted workers. Default 0. */
+  /** The number of untrusted workers, which are the last of the `nodes` hosts. Default 0. */
   readonly workers?: number;
   readonly hosts: Readonly<Record<string, HostProcesses>>;
   readonly hollow?: HollowState;
@@ -121,7 +121,7 @@ export function labRoot(): string {
   throw new SkeinError('config-invalid', `SKEIN_LAB_DIR: expected an absolute path, got "${root}"`);
 }
 
-/** Directory of the lock files; with the underscore it is no valid lab name. */
+/** Directory of the lock files. The underscore keeps it from colliding with a lab's name. */
 const LOCKS = '_locks';
 
 const stateFile = (name: string): string => `${labRoot()}/${name}/lab.json`;

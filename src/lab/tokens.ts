@@ -1,4 +1,4 @@
-/** Join tokens of a lab's clusters; without a name, of the main one. */
+/** Join tokens for a lab's clusters. Where no cluster is named, the token is for the main one. */
 
 import { callControl } from '../control/client.ts';
 import { isAlive } from '../faults/signals.ts';
@@ -25,7 +25,10 @@ export function workerToken(lab: LabSession, cluster?: string): Promise<string> 
   return restrictedToken(lab, 'worker', cluster);
 }
 
-/** A new cluster issues it once it has raised its level. */
+/**
+ * Returns a token that admits only `role`. A new cluster issues such tokens only after it has
+ * raised its feature level, so this retries.
+ */
 function restrictedToken(
   lab: LabSession,
   role: 'worker' | 'witness',

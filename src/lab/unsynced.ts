@@ -114,7 +114,7 @@ function decode(
   }
 }
 
-/** Draws the changes of a journal that a power cut at `nowNs` (monotonic) loses. Pure. */
+/** Chooses at random which changes in a journal a power cut at `nowNs` (monotonic) loses. Pure. */
 export function planLoss(
   records: readonly JournalRecord[],
   { nowNs, random }: { readonly nowNs: number; readonly random: Random },
@@ -170,7 +170,8 @@ export const forgetUnsynced = (host: HostPlan): Promise<void> =>
 const journalOf = (host: HostPlan): string => `${host.dir}/faults.unsynced`;
 
 /**
- * The same for any journal: `data` is the directory of its files, `outside` maps its paths to ours.
+ * As `loseUnsynced`, for any journal. `data` is the directory of the journaled files, and `outside`
+ * maps a path in the journal to the path at which this process sees the file.
  */
 export async function loseFrom(
   place: {
@@ -214,8 +215,8 @@ async function restore(path: string, record: Written, sectors: readonly number[]
     }
     const all = sectors.length * SECTOR_BYTES >= record.length;
     const { size } = await file.stat();
-    // A file that only this write extended gets its former size back; one that was emptied its
-    // content.
+    // If this write alone extended the file and all of it is lost, restore the former size. A file
+    // that was truncated to zero has already got its content back from the loop above.
     if (all && size === record.offset + record.length && size > record.sizeBefore) {
       await file.truncate(record.sizeBefore);
     }
@@ -237,7 +238,8 @@ async function revertName(record: Named, outside: (path: string) => string): Pro
     case 'created':
       return rm(path, { force: true });
     case 'removed':
-      // Changes are recorded before they are made: if the name exists, this one was not.
+      // The shim records a change before making it. If the name still exists, the removal never
+      // happened.
       if ((await inodeOf(path)) !== undefined) return;
       return writeFile(path, record.content, { mode: FILE_MODE });
     case 'renamed':

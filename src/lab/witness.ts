@@ -18,7 +18,10 @@ import { siteOf } from './status.ts';
 import { newToken } from './tokens.ts';
 
 const NOBODY = 65_534;
-/** Its one capability is to read: the program and the lab's files may be in folders of root. */
+/**
+ * Runs a command as the user nobody. The only capability kept is to read any file, since the
+ * program and the lab's files may be in folders that only root can read.
+ */
 const AS_NOBODY = [
   'setpriv',
   `--reuid=${NOBODY}`,
@@ -27,11 +30,14 @@ const AS_NOBODY = [
   '--inh-caps=+dac_read_search',
   '--ambient-caps=+dac_read_search',
 ];
-/** A directory that each host has for itself. */
+/** The witness' compile cache. Each host has its own copy of this directory. */
 const CACHE = `${DEFAULT_DATA_DIR}-machine`;
 const START_DEADLINE_MS = 120_000;
 
-/** Starts the witness unless it runs, and waits until its site does. It joins at its first start. */
+/**
+ * Starts the witness unless it runs, and waits until its site (its membership in the lab's cluster)
+ * is running or has ended. A witness without a site joins the cluster.
+ */
 export async function ensureWitness(
   lab: LabSession,
   host: HostPlan,
@@ -75,7 +81,7 @@ async function giveFiles(host: HostPlan, hasShim: boolean): Promise<void> {
     await writeFile(journal, '', { flag: 'a', mode: 0o600 });
     paths.push(`${host.dir}/faults`, journal);
   }
-  // With their contents: a power cut restores files as root.
+  // Recursively, because the files that a simulated power cut has restored belong to root.
   await runCommand('chown', ['-R', `${NOBODY}:${NOBODY}`, ...paths]);
 }
 

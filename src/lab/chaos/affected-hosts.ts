@@ -3,7 +3,10 @@
  * meanwhile.
  */
 
-/** Broken connections and started processes take this long to recover. */
+/**
+ * A host stays excused for this long after a fault, since connections and restarted processes need
+ * time to recover.
+ */
 const AFTERMATH_MS = 3_000;
 
 export class AffectedHosts {

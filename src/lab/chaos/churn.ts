@@ -34,8 +34,8 @@ const REPLICAS_MAX = 5;
 const PAUSE_MS = { min: 3_000, max: 8_000 };
 const DEADLINE_MS = 10_000;
 /**
- * Toleration of unreachable nodes: no pod may move because of a fault, so every recreated container
- * is an error.
+ * How long the pods tolerate an unreachable or not-ready node. It is long enough that no fault
+ * evicts a pod, so a container that is recreated without need is an error.
  */
 const PATIENCE_SECONDS = 3_600;
 const BUSYBOX_PATHS = ['/bin/busybox', '/usr/bin/busybox'];
@@ -81,7 +81,7 @@ export class Churn {
     await this.settled();
   }
 
-  /** Changes it every few seconds until the signal fires. Refused changes are skipped. */
+  /** Changes the Deployment every few seconds until the signal fires. Skips refused changes. */
   async run(signal: AbortSignal): Promise<void> {
     const { random } = this.#options;
     for (;;) {

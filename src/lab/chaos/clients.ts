@@ -38,7 +38,7 @@ export class Clients {
   constructor(options: ClientsOptions) {
     const { random, client, hosts, namespace, paceMs = 60 } = options;
     const keys = new KeyRing();
-    // One for each host, so that a host that does not answer does not stop the writes to the
+    // One ledger for each host, so that a host that does not answer does not stop the writes to the
     // others.
     this.ledgers = hosts.map(
       (host) =>
@@ -112,8 +112,8 @@ export class Clients {
   }
 
   /**
-   * Returns revisions of acknowledged writes for which the follower got no event although it never
-   * lost its place.
+   * Returns the revisions of acknowledged writes for which the follower got no event, although they
+   * lie between its last list and the revision that its watch has reached.
    */
   untold(): readonly number[] {
     const books = this.ledgers.flatMap(({ entries }) =>
@@ -132,7 +132,7 @@ export class Clients {
     );
   }
 
-  /** Returns the newest acknowledged revision by key, the minimum for the final state. */
+  /** Returns each register's newest acknowledged revision. The final state must not be older. */
   newestRegisters(): ReadonlyMap<string, number> {
     const newest = new Map<string, number>();
     for (const key of this.history.keys) {

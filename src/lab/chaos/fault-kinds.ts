@@ -23,9 +23,9 @@ export type FaultScene = {
 };
 
 type Fault = {
-  /** Describes the fault, as a predicate of the victim's name. */
+  /** Describes the fault. The text is printed after the victim's name. */
   readonly says: (scene: Pick<FaultScene, 'other' | 'amount'>) => string;
-  /** Default: the host that was drawn. */
+  /** Set if the fault hits the leader. Default: the host that the schedule chose at random. */
   readonly victim?: 'leader';
   /** The other host must not be the witness. Default: it may be. */
   readonly other?: 'node';
@@ -34,7 +34,8 @@ type Fault = {
   /** Shortest and longest duration in ms. */
   readonly lastMs: readonly [number, number];
   /**
-   * No other fault at the same time: this one affects as many hosts as tolerable. Default false.
+   * Set if no other fault may run at the same time, because this fault already affects as many
+   * hosts as the run can tolerate. Default false.
    */
   readonly alone?: true;
   readonly begin: (scene: FaultScene) => Promise<void>;
@@ -64,8 +65,8 @@ const hang = ({ cluster, victim }: FaultScene) => cluster.disk(victim, { name: '
 async function powerCut({ cluster, affected, victim, report }: FaultScene): Promise<void> {
   const { lost } = await cluster.kill(victim, true);
   if (lost) report(`${victim}: ${describeLoss(lost)}`);
-  // After the kill: a container seen until then, even at the last moment, belonged to the former
-  // boot.
+  // Record the loss only after the kill, so that every container seen until then, even at the last
+  // moment, counts as one of the former boot.
   affected.loseContainers(victim);
 }
 
@@ -101,7 +102,10 @@ async function removeAndJoin({ cluster, affected, victim, other }: FaultScene): 
   affected.loseContainers(victim);
 }
 
-/** A witness without a site joins at its next start. */
+/**
+ * Makes the removed witness delete its site (its record of the cluster), and stops it. The lab has
+ * a witness without a site join again at its next start.
+ */
 async function forgetSite(cluster: LabCluster, host: string): Promise<void> {
   const site = await waitUntil('the witness to end its site', async () => {
     const status = await cluster.witnessStatus();

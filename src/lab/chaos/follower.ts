@@ -19,20 +19,23 @@ export type FollowerOptions = {
   readonly random: Random;
 };
 
-/** It moves to another host after this long in any case, to test resuming there. */
+/**
+ * The follower picks a host again after at most this long, even without a fault, to test resuming a
+ * watch elsewhere.
+ */
 const STAY_MS_MAX = 4_000;
 /** The code of an error for a revision that is too old. */
 const GONE = 410;
 
 /** Call begin, then follow. */
 export class Follower {
-  /** Its state: revision by name. */
+  /** The follower's view of the collection: each object's revision, by name. */
   readonly known = new Map<string, string>();
   /** Events in an impossible order. Must stay empty. */
   readonly faults: string[] = [];
   /** Revisions of all events received. */
   readonly told = new Set<number>();
-  /** The revision of its last list: it need not get events of earlier ones. */
+  /** The revision of the follower's last list. It need not get events for earlier revisions. */
   beganAt = 0;
   readonly tally = { events: 0, resumed: 0, relisted: 0 };
   revision = 0;

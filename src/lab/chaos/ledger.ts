@@ -38,12 +38,13 @@ export type LedgerOptions = {
   /** Called for every acknowledged write. */
   readonly onAcknowledged?: (host: string) => void;
   /**
-   * True if a host was affected by our faults since then: its errors are excused. Default: never.
+   * True if an injected fault has affected the host at any time since `sinceMs`, so that its
+   * timeouts are excused. Default: never.
    */
   readonly excused?: (host: string, sinceMs: number) => boolean;
 };
 
-/** Keys that a writer reuses. */
+/** The most keys that a writer keeps in use at a time. */
 const LIVE_MAX = 12;
 /** Longer than any write may take: the server gives up after ten seconds. */
 const DEADLINE_MS = 14_000;
@@ -85,8 +86,8 @@ export class Ledger {
   }
 
   /**
-   * Reads through any host: it must return the state acknowledged before the read began, or refuse
-   * to answer.
+   * Reads the key through a random host. The host must return the state that was acknowledged
+   * before the read began, or refuse to answer.
    */
   async #read(entry: Entry | undefined): Promise<void> {
     const [expected, ...others] = entry?.possible ?? [];
@@ -183,7 +184,10 @@ export class Ledger {
     return undefined;
   }
 
-  /** The key is not written any more: it has its former or the new value. */
+  /**
+   * Records a write with an unknown outcome. The key may now have its former value or the new one,
+   * and is never written again.
+   */
   #unknown(entry: Entry, value: number | undefined): void {
     this.tally.unknown++;
     entry.possible = [...entry.possible, { value }];

@@ -197,7 +197,7 @@ export class RegisterClient {
   }
 
   /**
-   * Returns the response, or undefined without one; then calls `unsent` if the request certainly
+   * Returns the response, or undefined if there was none. Calls `unsent` if the request certainly
    * did not reach the server.
    */
   async #answer(

@@ -75,7 +75,7 @@ type Evidence = {
   readonly verdict: Verdict;
 };
 
-/** Files kept of each host; the rest is Docker's data. */
+/** The files of each host that are kept after a failed run. The rest is Docker's data. */
 const PATHS = ['skein.log', 'dockerd.log', 'root/var/lib/skein'];
 
 /**

@@ -135,7 +135,8 @@ export class Stepper {
     const views = all.map((status) =>
       status?.quorum ? `${status.leader?.node} in term ${status.term}` : 'nobody',
     );
-    // The two nodes have a quorum before the witness is back, and would lose it in the next step.
+    // Also wait for the witness. The two nodes have a quorum without it, but would lose the quorum
+    // at the next step's fault.
     const witnesses = Math.min(
       ...all.map(
         (status) => status?.witnesses?.filter((one) => one.voter && one.connected).length ?? 0,

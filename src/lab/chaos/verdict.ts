@@ -46,7 +46,10 @@ export const LAWS = {
 
 const SHOWN_MAX = 10;
 
-/** A run without violations is inconclusive if it lacks what could have shown one. */
+/**
+ * A run without violations is inconclusive if it lacks something that could have revealed one: a
+ * fault, a write, a read, a watch event, a leader or a container.
+ */
 export function outcomeOf(verdict: Verdict): 'PASSED' | 'FAILED' | 'INCONCLUSIVE' {
   if (Object.values(verdict.violations).some((list) => list.length > 0)) return 'FAILED';
   return missingObservations(verdict).length > 0 ? 'INCONCLUSIVE' : 'PASSED';

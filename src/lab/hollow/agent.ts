@@ -27,10 +27,10 @@ export type AgentComponents = Pick<
 >;
 
 const GIB = 1024 ** 3;
-/** A /24 holds them, with the addresses of the tunnel and the gateway. */
+/** This many pods fit into a /24, together with the addresses of the tunnel and the gateway. */
 const PODS_MAX = 250;
 const FIRST_POD_OFFSET = 2;
-/** No pod has this key. */
+/** The reconciler's key for registering the Node. It cannot collide with a pod's key. */
 const NODE_KEY = '/';
 const MACHINE: NodeFacts = {
   ...{ cpus: 32, memoryBytes: 128 * GIB, diskBytes: 512 * GIB, hugePages: {} },
@@ -38,7 +38,7 @@ const MACHINE: NodeFacts = {
   ...{ machineId: '', bootId: '', systemUuid: '', kernelVersion: 'hollow', osImage: 'hollow' },
 };
 
-/** Resolves when the signal has ended it. */
+/** Runs the agent, and resolves when the signal has stopped it. */
 export function runAgent(components: AgentComponents, spec: AgentSpec): Promise<void> {
   const agent = new Agent(components, spec);
   const pods = components.client.informer('Pod');
@@ -103,7 +103,8 @@ class Agent {
     const pod = client.informer('Pod').get(parseKey(key));
     const node = client.informer('Node').get({ name });
     if (pod?.spec.nodeName !== name || node === undefined) return;
-    // The pods of a node that counts as lost would be marked as not ready again.
+    // Write nothing while the Node's status is Unknown: the node counts as lost, so its pods would
+    // only be marked as not ready again.
     if (node.status?.conditions?.some(({ status }) => status === 'Unknown')) return;
     if (!hasEnded(pod)) return this.#advance(pod, node);
     const { deletionTimestamp, deletionGracePeriodSeconds } = pod.metadata;
@@ -127,7 +128,7 @@ class Agent {
       .finally(() => this.#chosen.delete(first));
   }
 
-  /** None while the node has no podCIDR. */
+  /** Chooses the pod's IP addresses. Returns none while the node has no podCIDR. */
   #chooseAddresses({ spec }: Pod, node: Node): string[] {
     if (spec.hostNetwork) return [this.#spec.address];
     const cidrs = node.spec.podCIDRs ?? [];

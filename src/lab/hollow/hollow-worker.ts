@@ -1,4 +1,7 @@
-/** One hollow worker: composes the parts of a real one, and keeps in memory what that keeps on disk. */
+/**
+ * One hollow worker. It is built from the parts of a real worker, but keeps in memory what a real
+ * worker keeps on disk.
+ */
 
 import { PROBE_BACK } from '../../../agents/node/network/network.ts';
 import { OUR_LEVELS } from '../../consensus/versions.ts';
@@ -37,7 +40,7 @@ export type HollowComponents = {
 type Running = { readonly uplink: Uplink; readonly stop: () => Promise<void> };
 
 const MESH_PORT = 6444;
-/** Nothing listens there. The leader probes it to tell a dead process from a dead host. */
+/** Nothing listens on this port. The leader probes it to tell a dead process from a dead host. */
 const API_PORT = 6443;
 const JOIN_DEADLINE_MS = 30_000;
 
@@ -67,7 +70,7 @@ export class HollowWorker {
     return this.#file !== undefined;
   }
 
-  /** True if the cluster has removed it; it cannot be started again. */
+  /** True if the cluster has removed this worker, which then cannot be started again. */
   get isRemoved(): boolean {
     return this.#file?.removed === true;
   }
@@ -89,7 +92,8 @@ export class HollowWorker {
       check: () => undefined,
       onRefused: (by, refusal) => this.#log.error({ by, refusal }, 'a replica refused this worker'),
     });
-    // Without a handler a real node would take it for one of release 0.3.0, and doubt its own tunnel.
+    // Real nodes send this request to check their pod network. Without a handler, a real node would
+    // take this worker for a node of release 0.3.0, and suspect its own tunnel.
     mesh.serve(PROBE_BACK, async () => {
       throw new SkeinError('peer-unreachable', 'a hollow worker has no pod network');
     });

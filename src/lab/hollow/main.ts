@@ -10,11 +10,12 @@ import { entropyRandom } from '../../lib/random.ts';
 import { HollowWorker } from './hollow-worker.ts';
 import type { HollowSpec, StartRequest, StopRequest } from './protocol.ts';
 
-/** A replica takes 16 connections of non-members at once. */
+/** Stays below the 16 connections that a replica accepts from non-members at a time. */
 const JOINS_AT_ONCE = 8;
 
 const log = createLogger('warn');
-// As a real node does: answers that wait for a processor make a node count as dead.
+// Raise the priority as a real node does. A node whose answers have to wait for a processor may be
+// considered dead.
 await raiseProcessPriority();
 await raiseSession();
 const components = {
@@ -31,7 +32,10 @@ function workerOf(spec: HollowSpec): HollowWorker {
   return worker;
 }
 
-/** Those that have joined start at once, as after a power cut. */
+/**
+ * Starts the workers. Those that have already joined all start at the same time, as after a power
+ * cut. The others join `JOINS_AT_ONCE` at a time.
+ */
 async function start({ workers: specs, token }: StartRequest): Promise<void> {
   const startOne = (spec: HollowSpec) =>
     workerOf(spec)
@@ -57,7 +61,10 @@ async function stop({ names }: StopRequest): Promise<void> {
   await Promise.all(names.map((name) => workers.get(name)?.stop()));
 }
 
-/** The request of a command that was interrupted may still be under way. */
+/**
+ * Runs requests one after another, since the request of an interrupted lab command may still be
+ * running when the next arrives.
+ */
 function inTurn(work: () => Promise<void>): Promise<object> {
   const done = lastRequest.then(work);
   lastRequest = done.catch(() => {});

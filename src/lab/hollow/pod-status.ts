@@ -24,8 +24,9 @@ export const hasEnded = ({ status }: Pod): boolean =>
   status?.phase === 'Succeeded' || status?.phase === 'Failed';
 
 /**
- * The next phase of a pod that has not ended. It runs; then it succeeds if it is being deleted or is
- * not restarted. Its annotation may name another phase to stay in.
+ * Returns the next phase of a pod that has not ended. The pod first becomes Running. It then
+ * succeeds if it is being deleted or its restartPolicy is not Always. `PHASE_ANNOTATION` may name
+ * another phase for the pod to stay in.
  */
 export function decidePhase({ metadata, spec, status }: Pod): Phase {
   const isRunning = status?.phase === 'Running';
@@ -36,7 +37,10 @@ export function decidePhase({ metadata, spec, status }: Pod): Phase {
   return wanted ?? ((spec.restartPolicy ?? 'Always') === 'Always' ? 'Running' : 'Succeeded');
 }
 
-/** The fields of a kubelet, for a pod that has started. Times that the pod has already are kept. */
+/**
+ * Returns the status fields that a kubelet writes for a pod that has started. Timestamps that the
+ * pod already has are kept.
+ */
 export function statusIn(
   phase: Exclude<Phase, 'Pending'>,
   pod: Pod,

@@ -7,7 +7,7 @@ export type HollowSpec = {
   readonly zone: string;
 };
 
-/** The body of `POST /start`. `token` admits those that have not joined yet. */
+/** The body of `POST /start`. `token` is the join token for workers that have not joined yet. */
 export type StartRequest = { readonly workers: readonly HollowSpec[]; readonly token?: string };
 
 /** The body of `POST /stop`. */
@@ -17,5 +17,5 @@ export type StopRequest = { readonly names: readonly string[] };
 export const HOLLOW_KEY = 'skein.io/hollow';
 /** An annotation that names the phase in which a pod stays. */
 export const PHASE_ANNOTATION = 'skein.io/hollow-phase';
-/** With a number, the name of a hollow worker. */
+/** A hollow worker's name is this prefix followed by its number. */
 export const HOLLOW_PREFIX = 'hollow';

@@ -1,4 +1,7 @@
-/** Feeds a hollow worker's copy without the shared objects, which a thousand copies would each hold. */
+/**
+ * Filters the objects that go into a hollow worker's local copy of the store. It drops objects that
+ * all workers receive but never read, which a thousand copies would otherwise each hold.
+ */
 
 import { crc32c } from '../../lib/crc32c.ts';
 import { workerKey } from '../../membership/worker-records.ts';
@@ -15,8 +18,9 @@ const UNREAD = [
 ];
 
 /**
- * Keeps the checksums of what it drops, so that a new session sends only differences, as to a real
- * worker. `keys` holds each key's text once for all workers of a process.
+ * Wraps `copy`, and keeps only the checksums of the dropped objects. With those, a replica sends
+ * only the differences in a new session, as it does to a real worker. `keys` interns the key
+ * strings, so that all workers of a process share them.
  */
 export function thinCopy(copy: FedCopy, node: string, keys: Map<Key, Key>): FedCopy {
   const own = keyOf('Node', node);
