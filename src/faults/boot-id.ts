@@ -1,9 +1,12 @@
-/** Tells one boot of a node from the next. */
+/** An id that differs for each boot of a node. */
 
 import { readText } from './lease-files.ts';
 import { identify } from './signals.ts';
 
-/** A lab host or a container restarts under the same kernel, so the start of its init counts too. */
+/**
+ * Returns the kernel's boot id with the start time of pid 1. A lab host or a container restarts
+ * under the same kernel, so the kernel's id alone would not change.
+ */
 export async function readBootId(): Promise<string> {
   const kernel = readText('/proc/sys/kernel/random/boot_id').trim();
   return `${kernel}/${(await identify(1))?.startTime ?? ''}`;

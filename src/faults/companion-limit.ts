@@ -1,4 +1,7 @@
-/** The limit on the companions of a node that no pod's limit covers: proxies, delay lines and tracers. */
+/**
+ * Limits the number of companions (helper processes of faults) that run outside any pod's cgroup,
+ * where no pod's limit covers them: proxies, delay lines and tracers.
+ */
 
 import { existsSync } from 'node:fs';
 import { totalmem } from 'node:os';
@@ -7,10 +10,13 @@ import { SkeinError } from '../lib/errors.ts';
 import { KeyedMutex } from '../lib/keyed-mutex.ts';
 import { entriesOf, readText, recordedProcess } from './lease-files.ts';
 
-/** Each is a process of Node.js: about 40 MiB when idle, and several times that when flooded. */
+/**
+ * The node's memory per allowed companion. Each companion is a Node.js process that uses about 40
+ * MiB when idle, and several times that when flooded.
+ */
 const NODE_BYTES_EACH = 256 * 2 ** 20;
 
-/** Over all leases of this node. */
+/** The most counted companions that may run, over all leases of this node. */
 export const COMPANIONS_MAX = Math.min(64, Math.max(4, Math.floor(totalmem() / NODE_BYTES_EACH)));
 
 const NAMESPACE_COMPANIONS_MAX = Math.floor(COMPANIONS_MAX * 0.75);
@@ -34,7 +40,10 @@ export function requireRoom(root: string): void {
   throw new SkeinError('overloaded', `${message}: ${REMEDY}`);
 }
 
-/** Calls `start` if there is room. Calls run in turn, so that no two take the last place. */
+/**
+ * Calls `start` if the limit allows another companion. Calls are serialized, so that two cannot
+ * both take the last place.
+ */
 export async function withRoom(root: string, start: () => Promise<void>): Promise<void> {
   const release = await starts.take(dirname(root));
   try {
@@ -47,7 +56,10 @@ export async function withRoom(root: string, start: () => Promise<void>): Promis
 
 const namespaceOf = (root: string): string => readText(join(root, 'namespace'));
 
-/** The lease's namespace, once for each of its counted companions that runs. */
+/**
+ * Returns the namespace of the lease at `root`, repeated for each of its running counted
+ * companions.
+ */
 function runningIn(root: string): string[] {
   const namespace = namespaceOf(root);
   const steps = entriesOf(join(root, 'steps')).map((step) => join(root, 'steps', step));

@@ -1,6 +1,6 @@
 /**
- * The files of a lease. They are on a tmpfs and accessed synchronously: a renewal must not queue in
- * the thread pool behind a slow disk.
+ * The files of a fault's lease. They are on a tmpfs and accessed synchronously: a renewal must not
+ * queue in the thread pool behind a slow disk.
  */
 
 import {
@@ -14,14 +14,14 @@ import {
 import { join } from 'node:path';
 import { type ProcessStat, parseProcessStat } from '../lib/linux/process-stat.ts';
 
-/** A change or companion on record. */
+/** A recorded change of the machine, or a recorded companion (a helper process of the fault). */
 export type Step = {
   /** Relative to the lease's directory. */
   readonly path: string;
   readonly name: string;
-  /** The script of its inverse; empty for a companion. */
+  /** The script that undoes the change; empty for a companion. */
   readonly undo: string;
-  /** The record of `Change.process`, or empty. */
+  /** The record (see `recordOf`) of the process in `Change.process`; empty if there is none. */
   readonly owner: string;
   /** Given to `addStep` for a companion that counts towards the node's limit. */
   readonly counted?: 'yes';
@@ -29,10 +29,13 @@ export type Step = {
 
 const FIRST_STEP = 999_999_999;
 
-/** The clock of deadlines: the same for all processes, never set, and running during suspend. */
+/**
+ * Milliseconds since boot, the clock of all deadlines. It is the same for all processes, cannot be
+ * set, and keeps running during a suspend.
+ */
 export const bootMs = (): number => Number.parseFloat(readFileSync('/proc/uptime', 'utf8')) * 1000;
 
-/** A time in the script's unit, hundredths of a second. */
+/** Formats a time in the unit of lease-script.ts, hundredths of a second. */
 export const toTicks = (ms: number): string =>
   `${Math.floor(Math.min(ms, Number.MAX_SAFE_INTEGER) / 10)}\n`;
 
@@ -61,7 +64,10 @@ export function replaceText(path: string, text: string): void {
   renameSync(temporary, path);
 }
 
-/** What tells a running process from a later one with its id; undefined if none runs. */
+/**
+ * Returns `pid group start-time`, which distinguishes a running process from a later process with
+ * the same pid. Undefined if the process does not run.
+ */
 export function recordOf(pid: number): string | undefined {
   const stat = parseProcessStat(readText(`/proc/${pid}/stat`));
   return stat && `${stat.pid} ${stat.group} ${stat.startTime}\n`;
@@ -85,7 +91,7 @@ export function readSteps(root: string): Step[] {
     });
 }
 
-/** Records a step. It counts only once the script has started its command. */
+/** Records a step. `readSteps` lists it only once the lease's script has started its command. */
 export function addStep(root: string, step: Omit<Step, 'path'>): Step {
   const newest = entriesOf(join(root, 'steps'))[0];
   const path = join('steps', String(newest === undefined ? FIRST_STEP : Number(newest) - 1));

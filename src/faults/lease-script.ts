@@ -1,11 +1,12 @@
 /**
- * The part of a lease that needs no Skein process: one script for busybox sh, which makes changes,
- * starts companions, runs inverses and is the watchdog. README.md describes its files and races.
+ * The part of a fault's lease that works without a Skein process. It is one script for busybox sh,
+ * which makes changes, starts companions (helper processes), undoes both, and acts as the watchdog.
+ * README.md describes its files and races.
  */
 
 import { LEAVE_CGROUP_SCRIPT } from '../lib/linux/leave-cgroup.ts';
 
-/** What the script prints as its last words on standard error if the lease has ended. */
+/** The script's last message on standard error when it refuses because the lease has ended. */
 export const ENDED_TEXT = 'the lease has ended';
 
 /** Processes are recorded as `pid group start-time`, since their ids are reused. */
@@ -137,7 +138,9 @@ undo() {
 forget() { busybox rm -rf $1; }
 `;
 
-/** Until the deadline it uses only builtins. It waits by reading from a FIFO. */
+/**
+ * The watchdog. Until the deadline it uses only shell builtins, and sleeps by reading from a FIFO.
+ */
 const WATCHDOG = `
 # Of two watchdogs that were started at once, the one that is not on record leaves.
 is_in_charge() {
@@ -213,8 +216,8 @@ watch() {
 `;
 
 /**
- * Arguments: the lease's directory, a verb, and for most verbs a step and its command. The caller
- * gives it a session of its own.
+ * The whole script. Its arguments are the lease's directory, a verb, and for most verbs a step and
+ * its command. The caller must start it in a new session.
  */
 export const LEASE_SCRIPT = `
 cd "$1" 2> /dev/null || { echo '${ENDED_TEXT}' >&2; exit 1; }
@@ -259,7 +262,10 @@ abandon)
 esac
 `;
 
-/** The text of a script that runs `words` as they are, with the ordinary risk of an OOM kill. */
+/**
+ * Returns a script that runs the command `words` without shell expansion. The script first resets
+ * its `oom_score_adj`, so that the command does not inherit the watchdog's protection.
+ */
 export function inverseScript(words: readonly string[]): string {
   const quoted = words.map((word) => `'${word.replaceAll("'", `'\\''`)}'`);
   return `echo 0 2> /dev/null > /proc/self/oom_score_adj\ncd /\nexec ${quoted.join(' ')}\n`;

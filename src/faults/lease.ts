@@ -1,4 +1,8 @@
-/** Leases of faults. All their state is in files, so that any process of the machine can act on one. */
+/**
+ * The leases under which faults run. A lease records the inverse (the undo command) of each change,
+ * and its watchdog runs the inverses when the lease ends. All state is in files, so that any
+ * process on the machine can act on a lease.
+ */
 
 import {
   closeSync,
@@ -47,9 +51,9 @@ export { bootMs };
 export type LeaseOptions = {
   /** At most eight lowercase letters and digits. */
   readonly id: string;
-  /** Whose lease it is, as JSON, for whoever finds it later. */
+  /** Stored as JSON. Tells a process that finds the lease later whose lease it is. */
   readonly note: unknown;
-  /** The leases of a namespace get only a share of the counted companions. */
+  /** The experiment's namespace. One namespace gets only a share of the node's companion limit. */
   readonly namespace?: string | undefined;
   /** The time to the first deadline. */
   readonly ttlMs: number;
@@ -65,7 +69,9 @@ export type UndoFailure = { readonly name: string; readonly message: string };
 
 export type LeaseState =
   | { readonly kind: 'active' }
-  /** `failures` are those of the inverses so far, which the watchdog repeats for a minute. */
+  /**
+   * `failures` are the inverses that have failed so far. The watchdog retries them for a minute.
+   */
   | { readonly kind: 'ending'; readonly failures: readonly UndoFailure[] }
   /** The watchdog has exited. Everything but `failures` is undone. */
   | {
@@ -74,7 +80,10 @@ export type LeaseState =
       readonly failures: readonly UndoFailure[];
     };
 
-/** How long a confirmation that a fault is still wanted lasts. Undoing it fits into the rest of 30 s. */
+/**
+ * How long a lease is extended after a confirmation that its fault is still wanted. That leaves 5 s
+ * to undo the fault within 30 s of the last confirmation.
+ */
 export const CONFIRMATION_MS = 25_000;
 
 const END_POLL_MS = 10;
@@ -112,10 +121,12 @@ export function openLeases(runDirectory: string = LEASE_DIRECTORY): Lease[] {
   return ids.map((id) => new Lease(join(runDirectory, id)));
 }
 
-/** The lease with this `directory`, for a companion that renews or ends it. */
+/** Opens the lease whose `directory` property is given, for a companion that renews or ends it. */
 export const leaseOf = (directory: string): Lease => new Lease(dirname(directory));
 
-/** A lease as its holder sees it. One process at a time makes changes; any may renew or end it. */
+/**
+ * A handle on a lease. Only one process at a time makes changes; any process may renew or end it.
+ */
 export class Lease implements FaultLease {
   readonly id: string;
   readonly directory: string;
@@ -130,13 +141,13 @@ export class Lease implements FaultLease {
     this.directory = join(root, 'files');
   }
 
-  /** Undefined once the lease is removed. */
+  /** Returns the `note` of LeaseOptions, or undefined once the lease is removed. */
   note(): unknown {
     const text = readText(this.#path('note'));
     return text === '' ? undefined : JSON.parse(text);
   }
 
-  /** The end of the duration, on the clock of `bootMs`. */
+  /** The end of the fault's duration, beyond which no renewal reaches, on the clock of `bootMs`. */
   limitMs(): number {
     return this.#time('limit');
   }
@@ -206,7 +217,8 @@ export class Lease implements FaultLease {
   state(): LeaseState {
     if (this.remainingMs() > 0) return { kind: 'active' };
     const isSettled = this.#has('settled') || !existsSync(this.#root);
-    // A step whose inverse has succeeded is deleted.
+    // The watchdog deletes each step that it has undone, so the steps left after a pass have
+    // failed.
     const left = isSettled || this.#has('swept') ? readSteps(this.#root) : [];
     const failures = left.map((step) => ({ name: step.name, message: this.#outputOf(step) }));
     if (!isSettled) return { kind: 'ending', failures };
@@ -233,8 +245,9 @@ export class Lease implements FaultLease {
   }
 
   /**
-   * Ends the lease, and leaves the rest to its watchdog. The first reason stays, except that a stop
-   * replaces an expiry, after which the fault would be ordered again.
+   * Marks the lease as ended, and leaves the undoing to its watchdog. The first recorded reason is
+   * kept, with one exception: `Stopped` replaces `LeaseExpired`, because an expired fault would be
+   * injected again.
    */
   requestEnd(reason: LeaseEnd): void {
     const path = this.#path('ended');
@@ -242,7 +255,7 @@ export class Lease implements FaultLease {
     try {
       writeFileSync(path, `${this.remainingMs() > 0 ? reason : expiry}\n`, { flag: 'wx' });
     } catch (error) {
-      // Another process was first.
+      // The write fails if another process has ended the lease first, which is not an error.
       if (this.remainingMs() > 0) throw error;
       if (reason !== 'Stopped') return;
     }
@@ -251,8 +264,8 @@ export class Lease implements FaultLease {
   }
 
   /**
-   * Ends the lease, and resolves when every inverse has run once, with those that have failed.
-   * Those that had failed before the call run again.
+   * Ends the lease. Resolves with the failed inverses once every inverse has run. Inverses that had
+   * already failed before this call are run again.
    */
   async end(reason: LeaseEnd): Promise<readonly UndoFailure[]> {
     this.requestEnd(reason);
@@ -274,9 +287,10 @@ export class Lease implements FaultLease {
 
   /** Deletes the records, so that nothing more is undone. For a lease that has ended. */
   async remove(): Promise<void> {
-    // Without its FIFO, a watchdog that still repeats inverses exits.
+    // A watchdog that is still retrying inverses exits when its FIFO is gone.
     rmSync(this.#path('timer'), { force: true });
-    // First out of sight: a lease that had lost only some files would look as if it were ending.
+    // Rename to a hidden name before deleting. A partly deleted lease would look as if it were
+    // still ending.
     const removed = join(dirname(this.#root), `.${this.id}.removed`);
     if (existsSync(this.#root)) renameSync(this.#root, removed);
     await removeTree(removed);
@@ -327,7 +341,7 @@ export class Lease implements FaultLease {
       writeSync(timer, '\n');
       closeSync(timer);
     } catch {
-      // None listens. The next one finds the files.
+      // No watchdog is reading the FIFO. The next watchdog finds the state in the files.
     }
   }
 
@@ -335,7 +349,10 @@ export class Lease implements FaultLease {
     if (this.remainingMs() === 0) throw new SkeinError('lease-ended', ENDED_TEXT);
   }
 
-  /** Injectors ask for each companion every second, so one that runs is not searched for again. */
+  /**
+   * Finds a companion's step. Injectors ask about each companion every second, so the step of a
+   * running companion is cached.
+   */
   #companionStep(name: string): Step | undefined {
     const last = this.#companions.get(name);
     const isSame = last && readText(this.#path(last.path, 'name')) === name;
@@ -373,5 +390,8 @@ function ownerOf(name: string, pid: number | undefined): string {
   return owner;
 }
 
-/** Busybox's shell would prefer its own applets, such as `ip`, to the programs in PATH. */
+/**
+ * Resolves the program to its path. Busybox's shell would otherwise prefer its own applets, such as
+ * `ip`, to the programs in PATH.
+ */
 const resolved = ([program, ...args]: Command): string[] => [findProgram({ program }), ...args];

@@ -1,4 +1,7 @@
-/** The counters that a companion saves for an agent that is away. They outlast the end of the lease. */
+/**
+ * The counters that a fault's helper process saves while the node's agent may be down. They remain
+ * readable after the lease has ended.
+ */
 
 import { join } from 'node:path';
 import { readText, replaceText } from './lease-files.ts';
@@ -8,7 +11,7 @@ export type Evidence = Readonly<Record<string, number>>;
 
 type Place = Pick<FaultLease, 'directory'>;
 
-/** Beside `directory`, which the watchdog deletes. */
+/** The file is next to `directory`, not in it, because the watchdog deletes `directory`. */
 const fileOf = ({ directory }: Place): string => join(directory, '../counters');
 
 export function saveCounters(lease: Place, counters: Evidence): void {

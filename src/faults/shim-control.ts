@@ -49,7 +49,7 @@ const FAULTS_AT = 16;
 const FAULT_BYTES = 16;
 const MET_AT = 64;
 const NS_PER_MS = 1_000_000n;
-/** A day either way, beyond which a wrong clock is obvious. */
+/** The largest clock offset in either direction: one day. Beyond that, a wrong clock is obvious. */
 export const CLOCK_OFFSET_MS_MAX = 86_400_000;
 
 /**
@@ -115,7 +115,10 @@ export async function readControlBlock(
   return block && decodeFaults(block);
 }
 
-/** Replaces the given faults at once. Throws config-invalid with the remedy without the file. */
+/**
+ * Replaces the given faults with immediate effect. If the file is missing, throws config-invalid
+ * with the remedy.
+ */
 export async function changeControlBlock(path: string, change: Partial<HostFaults>): Promise<void> {
   const file = await open(path, 'r+').catch((cause: unknown) => {
     throw new SkeinError(

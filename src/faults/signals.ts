@@ -53,7 +53,7 @@ export async function waitGone(id: ProcessId | undefined, deadlineMs: number): P
 export async function killProcess(id: ProcessId | undefined): Promise<boolean> {
   const parent = await parentOf(id);
   await signalProcess(id, 'SIGKILL');
-  // The parent must run to reap a paused process.
+  // The parent of a paused process may have stopped too (nsenter, sudo), and must run to reap it.
   await signalProcess(parent, 'SIGCONT');
   return waitGone(id, KILL_DEADLINE_MS);
 }

@@ -9,7 +9,7 @@ export type LeaseEnd = 'Requested' | 'DurationOver' | 'LeaseExpired' | 'Stopped'
 /** A program and its arguments. No shell reads them. */
 export type Command = readonly [program: string, ...args: string[]];
 
-/** A change of the machine, with its inverse. */
+/** A change of the machine, with its inverse: the command that undoes it. */
 export type Change = {
   /** Unique in the lease. */
   readonly name: string;
@@ -19,13 +19,14 @@ export type Change = {
   /** Must do no harm and exit with 0 if `apply` never ran or failed halfway, or if it runs twice. */
   readonly undo: Command;
   /**
-   * The id of a process with which the change vanishes, such as a container's. Once that process has
-   * ended, `apply` is refused and `undo` is left out: another process may have the id by then.
+   * The pid of a process whose end also removes the change, such as a container's. Once that
+   * process has ended, `apply` is refused and `undo` is skipped, because the pid may have been
+   * reused.
    */
   readonly process?: number;
 };
 
-/** A program that serves a fault, such as a proxy. It outlives the process that starts it. */
+/** A helper program of a fault, such as a proxy. It outlives the process that starts it. */
 export type Companion = {
   /** Unique in the lease. */
   readonly name: string;
@@ -33,7 +34,10 @@ export type Companion = {
   readonly env?: Readonly<Record<string, string>>;
   /** The id of a process, such as a container's, at whose end the companion is killed. */
   readonly process?: number;
-  /** It counts towards the node's limit, since no pod's limit covers it. Default false. */
+  /**
+   * If true, the companion counts toward the node's limit (companion-limit.ts). For companions that
+   * no pod's resource limit covers. Default false.
+   */
   readonly isCounted?: boolean;
 };
 
@@ -58,22 +62,26 @@ export interface FaultLease {
   /** The time to the deadline, for timeouts in the kernel. A renewal extends it. */
   remainingMs(): number;
   /**
-   * Makes the change. If one of that name is on record, it runs `apply` again; if their inverses
-   * differ, both are kept. A new change that fails is undone, and is not on record afterwards.
+   * Makes the change. If a change of that name is already recorded, `apply` runs again; if the two
+   * have different inverses, both are kept. A new change that fails is undone, and its record is
+   * deleted.
    */
   change(change: Change): Promise<void>;
   /**
-   * Starts the program, unless one of that name runs. Its inverse ends its process group:
-   * SIGTERM, and SIGKILL once the program has exited or 2 s have passed. Rejects with overloaded
-   * if it is counted and the node has no room.
+   * Starts the program, unless a companion of that name runs. Undoing it ends its process group
+   * with SIGTERM, and with SIGKILL once the program has exited or 2 s have passed. Rejects with
+   * overloaded if `isCounted` is set and the node's limit is reached.
    */
   start(companion: Companion): Promise<void>;
-  /** Throws as `start` would for a counted companion, before anything is prepared for one. */
+  /**
+   * Throws what `start` would throw at the node's limit, so that a caller can check before it
+   * prepares anything.
+   */
   requireRoom(): void;
   /** The state of the companion of that name. The lease does not restart one that has exited. */
   companion(name: string): CompanionState;
   /** Runs the inverse of a change or companion before the lease ends. Unknown names are ignored. */
   revert(name: string): Promise<void>;
-  /** The changes and companions on record, also those of an earlier process. */
+  /** The names of the recorded changes and companions, including those of an earlier process. */
   names(): Promise<readonly string[]>;
 }

@@ -45,7 +45,8 @@ function rulesOf(servers: readonly string[], { slot, ports }: ProxyReport): stri
       `${inForce} ${ip} saddr ${loopback} ${protocol} sport ${port} ${protocol} dport != ${port} ` +
       `${ip} saddr set ${server} ${protocol} sport set ${DNS_PORT} accept`,
   );
-  // What this proxy or a later one of the chain passes on must not come back.
+  // Skip the queries that this proxy, or one in a later slot, forwards. They would otherwise loop
+  // back to this proxy.
   const passed = `meta skuid ${uid}-${FIRST_UID + SLOTS} accept`;
   return `
     set alive {

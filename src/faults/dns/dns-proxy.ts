@@ -44,7 +44,7 @@ async function listenUdp(server: DnsServer): Promise<number> {
   return port;
 }
 
-/** Undefined if the server gives no reply: the application then repeats its query. */
+/** Forwards a query. Returns undefined if there is no reply; the application then retries. */
 async function forward(query: Buffer, server: DnsServer): Promise<Buffer | undefined> {
   if (pending >= QUERIES_MAX) return undefined;
   pending++;
@@ -76,7 +76,8 @@ async function serve(client: Socket, server: DnsServer): Promise<void> {
   client.on('error', () => {}).setTimeout(IDLE_MS, () => client.destroy());
   client.once('close', () => {
     closed.abort();
-    // The last packets of an orderly close have no user, so the rules would send them back here.
+    // Close with a reset. The last packets of an orderly close belong to no user, so the rules
+    // would not recognize them as the proxy's and would redirect them back here.
     if (upstream?.connecting) upstream.destroy();
     else if (upstream?.destroyed === false) upstream.resetAndDestroy();
   });

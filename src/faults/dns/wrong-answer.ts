@@ -6,7 +6,7 @@ import { fitsWildcard } from '../proxy/wildcard.ts';
 
 export type DnsFault = {
   readonly action: 'error' | 'random';
-  /** Empty for all names. */
+  /** Wildcard patterns of the affected names. Empty means all names. */
   readonly patterns: readonly string[];
 };
 
@@ -16,13 +16,18 @@ export type WrongAnswer = { readonly reply: Buffer; readonly counter: DnsCounter
 
 const SERVFAIL = 2;
 const OPCODE_BITS = 0x7800;
-/** A cached answer outlasts the fault by this many seconds. */
+/**
+ * The TTL of wrong answers, in seconds. A cached answer outlasts the fault by at most this long.
+ */
 const TTL = 1;
-/** RFC 5737 and RFC 3849. */
+/** Address ranges reserved for documentation (RFC 5737 and RFC 3849). */
 const IPV4_NETWORKS = ['192.0.2', '198.51.100', '203.0.113'];
 const IPV6_NETWORK = parseIp('2001:db8::') ?? 0n;
 
-/** Undefined if the message is for the real server. `below(n)` draws an integer from 0 to n - 1. */
+/**
+ * Returns the fault's reply, or undefined if the message should go to the real server. `below(n)`
+ * returns a random integer from 0 to n - 1.
+ */
 export function wrongAnswer(
   fault: DnsFault,
   message: Buffer,
@@ -41,7 +46,7 @@ export function wrongAnswer(
           counter: 'queriesAnsweredWrongly',
         };
   } catch {
-    // The server may understand what the decoder does not.
+    // Forward a message that cannot be decoded: the real server may understand it.
     return undefined;
   }
 }

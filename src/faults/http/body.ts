@@ -1,10 +1,10 @@
-/** Reads the messages of HTTP/1 from a link. */
+/** Reads the heads and bodies of HTTP/1 messages from a `Link`. */
 
 import { SkeinError } from '../../lib/errors.ts';
 import { type Framing, type Head, mayBeHead } from './head.ts';
 import type { Link } from './link.ts';
 
-/** Bytes of a body as they have arrived. Chunk sizes and trailers are not content. */
+/** Bytes of a body, exactly as they arrived. `isContent` is false for chunk sizes and trailers. */
 export type Piece = { readonly bytes: Buffer; readonly isContent: boolean };
 
 export type Pieces = AsyncGenerator<Piece, void>;
@@ -12,7 +12,7 @@ export type Pieces = AsyncGenerator<Piece, void>;
 const HEAD_BYTES_MAX = 64 * 1024;
 const LINE_BYTES_MAX = 8 * 1024;
 
-/** Reads a head. Returns undefined, and leaves everything unread, if `parse` does. */
+/** Reads a message's head. If `parse` returns undefined, so does this, and no input is consumed. */
 export async function readHead<H extends Head>(
   link: Link,
   parse: (text: string) => H | undefined,
@@ -24,7 +24,7 @@ export async function readHead<H extends Head>(
   return head;
 }
 
-/** The body that follows. Throws stream-closed if it is cut off or malformed. */
+/** Yields the body that follows a head. Throws stream-closed if it is cut off or malformed. */
 export async function* readBody(link: Link, framing: Framing): Pieces {
   if (framing === 'chunked') return yield* readChunks(link);
   for (let left = framing === 'until-close' ? Infinity : framing; left > 0; ) {

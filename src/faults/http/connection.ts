@@ -41,7 +41,7 @@ type Next = 'request' | 'copy' | 'close';
 
 const CONTINUE = Buffer.from('HTTP/1.1 100 Continue\r\n\r\n');
 const NO_BODY = Buffer.alloc(0);
-/** After `finish`, a connection without a request is closed when it has been quiet for so long. */
+/** After `finish`, a connection with no request in progress is closed after this much silence. */
 const QUIET_MS = 50;
 
 export class Connection {
@@ -110,7 +110,8 @@ export class Connection {
     this.#isInExchange = true;
     let request = { head: asked, pieces: readBody(client, framingOf(asked) as Framing) };
     if (this.#selects(asked)) {
-      // The application might close a connection on which nothing arrives for so long.
+      // Close the connection to the application during a delay, and open a new one afterwards. The
+      // application might close a connection that stays silent for so long.
       if (this.#parts.fault.delayMs) server.socket.destroy();
       await this.#abortOrDelay();
       if (server.socket.destroyed) server = await this.#connect();
@@ -141,7 +142,10 @@ export class Connection {
     return request;
   }
 
-  /** `asked` is what the client has sent, and `sent` what the application has got. */
+  /**
+   * Relays the response. `asked` is the client's request, and `sent` the possibly changed request
+   * that the application received.
+   */
   async #respond(asked: RequestHead, sent: RequestHead, server: Link): Promise<Next> {
     let head = await readHead(server, parsePlainResponse);
     for (
@@ -161,7 +165,8 @@ export class Connection {
       response = await bodies.change({ ...response, head: changeResponse(fault, head) });
       if (response.head !== head) count('requestsChanged');
     }
-    // Another method or status code can make the client expect a body where there is none, or none.
+    // If the fault changed the method or the status code, the client may expect a body where the
+    // response has none, or no body where it has one.
     if (!mayHaveBody(asked, response.head)) response = { ...response, body: NO_BODY };
     else if (!hasBody) response = withBody(response, response.body ?? NO_BODY);
     const mayNeverEnd = response.body !== undefined && typeof framing !== 'number';
@@ -190,7 +195,10 @@ export class Connection {
   }
 }
 
-/** Sends the message. With a new body it then reads past the old one, unless told not to. */
+/**
+ * Sends the message. If it has a new body, the old body is then read and discarded, unless
+ * `skipsOldBody` is false.
+ */
 async function send(
   { head, pieces, body }: Message<Head>,
   to: Link,
@@ -202,7 +210,10 @@ async function send(
   for await (const { bytes } of pieces) if (body === undefined) await to.write(bytes);
 }
 
-/** Undefined also if what follows the head is not for the proxy to read. */
+/**
+ * Parses a request head. Also returns undefined if the proxy must not interpret what follows: after
+ * CONNECT, or if the body's length is ambiguous.
+ */
 function parsePlainRequest(text: string): RequestHead | undefined {
   const head = parseRequest(text);
   return head && head.method !== 'CONNECT' && framingOf(head) !== undefined ? head : undefined;

@@ -1,19 +1,22 @@
-/** Makes the clients of connections from before a fault open new ones, which reach the proxy. */
+/**
+ * Ends the connections that were opened before a fault began, so that their clients open new
+ * connections, which go through the proxy.
+ */
 
 import { familyOf, parseIp, unmappedIp } from '../../lib/ip.ts';
 import { type PodNetwork, runInPod, WHILE_LEASED } from '../proxy/pod-proxies.ts';
 
 export type EarlierOptions = {
-  /** The table that has `earlierRules`. */
+  /** The nftables table that contains `earlierRules`. */
   readonly table: string;
   readonly port: number;
-  /** The proxy's user, whose connections are not earlier ones. */
+  /** The proxy's user id. Its connections are left alone. */
   readonly uid: number;
-  /** Connections from ports up to this one are those of proxies. */
+  /** Connections from source ports up to this one belong to proxies, and are left alone. */
   readonly proxyPortMax: number;
 };
 
-/** The end of a connection that is in the pod. */
+/** Which end of a connection is in the pod. */
 type Side = 'server' | 'client';
 
 /** `address` and `port` are the client's. */
@@ -21,11 +24,13 @@ type Established = {
   readonly address: string;
   readonly port: number;
   readonly uid: number;
-  /** The server has spoken last, and nothing is on its way. */
+  /** True if the server sent last, and no data is queued in either direction. */
   readonly isQuiet: boolean;
 };
 
-/** The words of `ss` for the server's port and for the client's address. */
+/**
+ * The filter keywords of `ss` for the server's port and the client's address, by the pod's side.
+ */
 const FILTERS = { server: ['sport', 'dst'], client: ['dport', 'src'] } as const;
 const SETS = { IPv4: 'earlier4', IPv6: 'earlier6' } as const;
 /** The first four bytes of a request. */
@@ -33,10 +38,13 @@ const METHODS = ['GET ', 'HEAD', 'POST', 'PUT ', 'PATC', 'DELE', 'OPTI'];
 /** The usual lengths of a TCP header in words: without options, and with timestamps. */
 const HEADER_WORDS = [5, 8];
 const QUIET_MS = 20;
-/** The filter of `ss` is limited in length. */
+/** The most connections that one `ss` command closes, since the length of its filter is limited. */
 const CLOSED_AT_ONCE = 100;
 
-/** Sets, and a chain `earlier` for the port's packets that resets at the start of a request. */
+/**
+ * Returns the sets of earlier connections, and the chain `earlier`. Given the packets for the
+ * fault's port, the chain resets a connection in those sets when a request starts on it.
+ */
 export function earlierRules(): string {
   const starts = METHODS.map((method) => `0x${Buffer.from(method).toString('hex')}`).join(', ');
   const resets = HEADER_WORDS.map(
@@ -44,7 +52,7 @@ export function earlierRules(): string {
   );
   const clients = { [SETS.IPv4]: 'ip saddr . tcp sport', [SETS.IPv6]: 'ip6 saddr . tcp sport' };
   const rules = Object.entries(clients).flatMap(([set, client]) => [
-    // A new connection may have the port of an earlier one.
+    // A new connection may reuse the source port of an earlier one, so a SYN removes the entry.
     `tcp flags syn / syn,ack delete @${set} { ${client} }`,
     ...resets.map((reset) => `${WHILE_LEASED} ${client} @${set} ${reset}`),
   ]);
@@ -56,7 +64,10 @@ export function earlierRules(): string {
     }`;
 }
 
-/** Puts the connections to the port that enter or leave the pod into the sets, and closes quiet ones. */
+/**
+ * Adds the pod's incoming and outgoing connections to the port to the sets of `earlierRules`, and
+ * closes those that are quiet.
+ */
 export async function endEarlierConnections(
   pod: PodNetwork,
   options: EarlierOptions,
@@ -69,7 +80,8 @@ export async function endEarlierConnections(
         `add element ${options.table} ${SETS[familyOf(address)]} { ${address} . ${port} }\n`,
     );
     await runInPod(pod, ['nft', '-f', '-'], elements.join(''));
-    // Only now can no request pass on a connection that is found quiet.
+    // List the connections again now that they are in the sets. From here on, no request can slip
+    // through on a connection between finding it quiet and closing it.
     const keys = new Set(earlier.map(clientOf));
     const quiet = (await listEarlier(pod, side, options)).filter(
       (one) => one.isQuiet && keys.has(clientOf(one)),
@@ -101,7 +113,8 @@ async function listEarlier(
   }
   const own = ['127.0.0.0/8', ...['::1', ...pod.ips].map((ip) => `[${ip}]`)];
   const outgoing = await list(side, ...own.map((address) => `not dst ${address}`));
-  // A socket that the proxy has not yet accepted may have no user.
+  // Find the connections that already go to the proxy. A socket that the proxy has not yet accepted
+  // may have no user (uid 0).
   const proxied = new Set(
     (await list('server')).filter((one) => one.uid === uid || one.uid === 0).map(clientOf),
   );
@@ -114,7 +127,7 @@ function isLocal({ ips }: PodNetwork, address: string): boolean {
   return ips.includes(address) || address === '::1' || address.startsWith('127.');
 }
 
-/** Reads the lines of `ss -HOtnie`. It leaves out a number that is 0. */
+/** Parses the output of `ss -HOtnie`, which omits fields whose value is 0. */
 export function parseSockets(text: string, side: Side = 'server'): Established[] {
   return text.split('\n').flatMap((line) => {
     const [state, unread, unsent, local = '', peer = ''] = line.trim().split(/\s+/);
@@ -124,7 +137,8 @@ export function parseSockets(text: string, side: Side = 'server'): Established[]
     const sent = { agoMs: number('lastsnd'), segments: number('data_segs_out') };
     const received = { agoMs: number('lastrcv'), segments: number('data_segs_in') };
     const [answers, requests] = side === 'server' ? [sent, received] : [received, sent];
-    // The times are in ticks of the kernel. Within one, a request without an answer is a segment more.
+    // The times have the resolution of a kernel tick. If both fall into the same tick, compare the
+    // segment counts: an unanswered request adds one segment on the requests' side.
     const hasAnswered =
       answers.agoMs === requests.agoMs
         ? answers.segments >= requests.segments

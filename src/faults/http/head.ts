@@ -20,7 +20,10 @@ const REQUEST_LINE = /^([A-Z-]{1,32}) ([^\0- ]+) (HTTP\/1\.[01])$/;
 const RESPONSE_LINE = /^(HTTP\/1\.[01]) ([1-9]\d\d)(?: ([^\r\n]*))?$/;
 const FIELD_LINE = /^([\w!#$%&'*+.^`|~-]+):([^\r\n]*)$/;
 
-/** False as soon as the first bytes show that no head follows, which is then not waited for. */
+/**
+ * Returns false as soon as the first bytes cannot begin an HTTP/1 head, so that the caller need not
+ * wait for the rest.
+ */
 export function mayBeHead(start: string): boolean {
   const end = start.indexOf('\n');
   if (end < 0) return /^[A-Z-]{1,32}(?:[ /][^\0]*)?$/.test(start);
@@ -28,7 +31,7 @@ export function mayBeHead(start: string): boolean {
   return REQUEST_LINE.test(line) || RESPONSE_LINE.test(line);
 }
 
-/** `text` ends with the empty line. Undefined if it is not well-formed. */
+/** Parses a request head; `text` ends with the empty line. Undefined if it is malformed. */
 export function parseRequest(text: string): RequestHead | undefined {
   const [line, fields] = split(text);
   const [, method, target = '', version = ''] = REQUEST_LINE.exec(line) ?? [];
@@ -36,7 +39,7 @@ export function parseRequest(text: string): RequestHead | undefined {
   return { method, target, version, fields, original: text };
 }
 
-/** As `parseRequest`. */
+/** Like `parseRequest`, for a response. */
 export function parseResponse(text: string): ResponseHead | undefined {
   const [line, fields] = split(text);
   const [, version, code, reason = ''] = RESPONSE_LINE.exec(line) ?? [];
@@ -44,7 +47,7 @@ export function parseResponse(text: string): ResponseHead | undefined {
   return { version, code: Number(code), reason, fields, original: text };
 }
 
-/** The bytes to send. */
+/** Serializes the head. An unchanged head keeps its original bytes. */
 export function headBytes(head: Head): Buffer {
   if (head.original !== undefined) return Buffer.from(head.original, 'latin1');
   const line =
@@ -55,17 +58,17 @@ export function headBytes(head: Head): Buffer {
   return Buffer.from(`${line}\r\n${fields.join('')}\r\n`, 'latin1');
 }
 
-/** The values of all fields of that name, in any case. */
+/** The values of all fields with that name, compared case-insensitively. */
 export function valuesOf({ fields }: Head, name: string): string[] {
   return fields.filter(([own]) => isSameName(own, name)).map(([, value]) => value);
 }
 
-/** Those values as one list in lower case; empty if there are none. */
+/** The values of all fields with that name, joined by commas and in lower case; empty if none. */
 export function listOf(head: Head, name: string): string {
   return valuesOf(head, name).join(',').toLowerCase();
 }
 
-/** Replaces all fields of each name; undefined only removes them. */
+/** Replaces all fields of each given name. The value undefined removes the fields. */
 export function withFields<H extends Head>(
   head: H,
   values: Readonly<Record<string, string | undefined>>,
@@ -76,7 +79,10 @@ export function withFields<H extends Head>(
   return { ...head, fields: [...kept, ...added], original: undefined };
 }
 
-/** Undefined if the fields could be read in two ways, or name an unknown transfer coding. */
+/**
+ * Returns how the body's end is determined. Undefined if the header fields are ambiguous about
+ * that, or name an unknown transfer coding.
+ */
 export function framingOf(head: Head): Framing | undefined {
   const lengths = valuesOf(head, 'content-length');
   if (valuesOf(head, 'transfer-encoding').length > 0) {
@@ -101,7 +107,7 @@ function split(text: string): [line: string, fields: Field[] | undefined] {
   for (const one of lines) {
     const [, name, value = ''] = FIELD_LINE.exec(one) ?? [];
     if (name === undefined) return [line, undefined];
-    // trim() would also take the byte 0xA0, with which a character of UTF-8 may end.
+    // Not trim(), which would also remove the byte 0xA0. A UTF-8 character may end with that byte.
     fields.push([name, value.replace(/^[ \t]+|(?<![ \t])[ \t]+$/g, '')]);
   }
   return [line, fields];

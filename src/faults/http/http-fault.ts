@@ -14,7 +14,10 @@ import {
 type Pairs = readonly (readonly [name: string, value: string])[];
 type Values = Readonly<Record<string, string>>;
 
-/** The fields of an HTTPChaos. Names and values must be fit for a message as they stand. */
+/**
+ * The fields of an HTTPChaos. Names and values are put into messages unescaped, so they must
+ * already be valid.
+ */
 export type HttpFault = {
   readonly target: 'Request' | 'Response';
   readonly port: number;
@@ -44,10 +47,13 @@ export type HttpFault = {
 
 export type HttpCounter = 'requestsAborted' | 'requestsDelayed' | 'requestsChanged';
 
-/** The scheme and host that proxies' clients send, the path, and the query. */
+/** Splits a request target into scheme and host (sent only to forward proxies), path and query. */
 const TARGET = /^([a-z]+:\/\/[^/?]*)?([^?]*)(?:\?(.*))?$/is;
 
-/** True if the fault acts on `response`, or without one on `request`. It leaves WebSockets alone. */
+/**
+ * True if the fault acts on `response` or, if none is given, on `request`. WebSocket upgrades are
+ * never selected.
+ */
 export function selects(fault: HttpFault, request: RequestHead, response?: ResponseHead): boolean {
   if (fault.target !== (response ? 'Response' : 'Request')) return false;
   const [, , path] = TARGET.exec(request.target) ?? [];
@@ -62,7 +68,7 @@ export function selects(fault: HttpFault, request: RequestHead, response?: Respo
   );
 }
 
-/** Returns `head` itself if the fault changes nothing of it. */
+/** Applies the fault to a request head. Returns `head` itself if nothing changes. */
 export function changeRequest(fault: HttpFault, head: RequestHead): RequestHead {
   const method = fault.replace?.method ?? head.method;
   const target = changeTarget(fault, head.target);
@@ -70,7 +76,7 @@ export function changeRequest(fault: HttpFault, head: RequestHead): RequestHead 
   return changeFields(fault, isSame ? head : { ...head, method, target, original: undefined });
 }
 
-/** As `changeRequest`. */
+/** Like `changeRequest`, for a response. */
 export function changeResponse(fault: HttpFault, head: ResponseHead): ResponseHead {
   const code = fault.replace?.code ?? head.code;
   const reason = STATUS_CODES[code] ?? '';

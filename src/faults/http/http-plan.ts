@@ -15,12 +15,18 @@ import type { HttpFault } from './http-fault.ts';
 export type HttpProxyConfig = { readonly fault: HttpFault; readonly ips: readonly string[] };
 
 const PROGRAM = fileURLToPath(new URL('./http-proxy.ts', import.meta.url));
-/** On the packets that the proxy of slot 0 sends to the application. */
+/** The packet mark on what the proxy in slot 0 sends to the application. Later slots count up. */
 const FIRST_MARK = 0x5c40;
-/** The last `tproxy` wins, so the chains of lower slots come later. */
+/**
+ * The base priority of the chains. The last `tproxy` statement wins, and lower slots must win, so
+ * their chains run later.
+ */
 const PRIORITY = -150;
 
-/** Also writes the inverse of the routes into the lease's directory. */
+/**
+ * Returns the plan for one pod. Also writes the commands that undo its routes to a file in the
+ * lease's directory.
+ */
 export async function httpPlan(
   lease: FaultLease,
   pod: PodNetwork,
@@ -39,10 +45,16 @@ export async function httpPlan(
   };
 }
 
-/** Of the lease's outgoing connections, and its routing table: far from the numbers that people use. */
+/**
+ * The mark of the lease's outgoing connections, and also the number of its routing table. It is far
+ * above the numbers that administrators use.
+ */
 const markOf = (lease: FaultLease): number => 2 ** 30 + (crc32(lease.id) >>> 2);
 
-/** Marked packets stay in the pod, and so do answers to the proxy, which have the client's address. */
+/**
+ * Returns routes that deliver two kinds of packets locally in the pod: marked packets, and the
+ * application's replies to the proxy, which are addressed to the real client.
+ */
 async function routeChanges(lease: FaultLease, pod: PodNetwork, port: number): Promise<Change[]> {
   const table = `table ${markOf(lease)}`;
   const route = `local default dev lo ${table}`;
@@ -63,7 +75,10 @@ async function routeChanges(lease: FaultLease, pod: PodNetwork, port: number): P
   });
 }
 
-/** A table of its own outlasts the proxy, so that outgoing connections can finish at the end. */
+/**
+ * Marks the packets of outgoing connections. The rule is in a separate table that outlasts the
+ * proxy, so that those connections can finish when the fault ends.
+ */
 function markChange(lease: FaultLease): Change {
   const [table, mark] = [`${tableOf(lease)}-marks`, markOf(lease)];
   const hook = `type route hook output priority ${PRIORITY + 1}`;
@@ -79,7 +94,8 @@ function incomingRules({ ips }: PodNetwork, port: number, { slot, ports }: Proxy
   const redirects = ips.map((address, index) => {
     const ip = familyOf(address) === 'IPv4' ? 'ip' : 'ip6';
     const listener = joinHostPort(LOOPBACK[familyOf(address)], ports[index] ?? 0);
-    // Without a socket of the application the connection is refused, as it would be without us.
+    // Redirect only if the application has a socket for the packet. Otherwise the connection is
+    // refused, as it would be without the fault.
     const hasSocket = 'socket transparent { 0, 1 }';
     return `${WHILE_LEASED} ${ip} daddr ${address} tcp dport ${port} ${hasSocket} tproxy ${ip} to ${listener}`;
   });
@@ -100,7 +116,10 @@ function incomingRules({ ips }: PodNetwork, port: number, { slot, ports }: Proxy
     }`;
 }
 
-/** If no proxy takes a SYN, its retransmission and all later connections pass it by. */
+/**
+ * The rules for the pod's outgoing connections. If no proxy accepts a SYN, its retransmission and
+ * all later connections bypass the proxy.
+ */
 function outgoingRules(
   { ips, fault }: HttpProxyConfig,
   mark: number,
@@ -111,7 +130,8 @@ function outgoingRules(
     return `meta l4proto tcp tproxy ${family === 'IPv4' ? 'ip' : 'ip6'} to ${listener} accept`;
   });
   const isSyn = `tcp dport ${fault.port} tcp flags syn / syn,ack`;
-  // What this proxy or a later one of the chain passes on must not come back.
+  // Skip the connections that this proxy, or one in a later slot, opens. They would otherwise loop
+  // back to this proxy.
   const isPassedOn = `meta skuid ${FIRST_UID + slot}-${FIRST_UID + SLOTS}`;
   return `
     set refused { type nf_proto; flags dynamic; size 8; }

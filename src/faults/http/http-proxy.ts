@@ -14,7 +14,10 @@ import { BodyChanger } from './new-body.ts';
 import { acceptTransparently, connectAs, open } from './transparent.ts';
 
 const CONNECTIONS_MAX = 2000;
-/** Finds clients that have vanished, as the application's own keep-alive probes no longer can. */
+/**
+ * Detects clients that have vanished. The application's own keep-alive probes now reach only the
+ * proxy.
+ */
 const KEEP_ALIVE = { keepAlive: true, keepAliveInitialDelay: 30_000 };
 
 const { config, count, announce } = await becomeProxy<HttpProxyConfig, HttpCounter>({
@@ -53,7 +56,10 @@ function accept(socket: Socket): void {
   void connection.serve();
 }
 
-/** Under a long delay, clients that have given up would otherwise take every place. */
+/**
+ * Returns whether another connection fits. At the limit, resets a connection whose client has given
+ * up: under a long delay, such clients would otherwise take every place.
+ */
 function makeRoom(): boolean {
   if (connections.size < CONNECTIONS_MAX) return true;
   const abandoned = connections.values().find(({ isAbandoned }) => isAbandoned);
@@ -61,7 +67,10 @@ function makeRoom(): boolean {
   return abandoned !== undefined && connections.delete(abandoned);
 }
 
-/** The lease kills the process if the connections take too long. */
+/**
+ * Lets the open connections finish, then exits. If that takes too long, the lease kills the
+ * process.
+ */
 async function finish(): Promise<void> {
   for (const connection of connections) connection.finish();
   await Promise.all(servers.map((server) => once(server.close(), 'close')));

@@ -5,7 +5,7 @@ import type { Socket } from 'node:net';
 
 const EMPTY: Buffer = Buffer.alloc(0);
 
-/** Its methods reject when the socket fails or is destroyed. One caller reads at a time. */
+/** Methods reject when the socket fails or is destroyed. Only one caller may read at a time. */
 export class Link {
   readonly socket: Socket;
   readonly #chunks: AsyncIterator<Buffer>;
@@ -18,7 +18,10 @@ export class Link {
     this.#chunks = socket.iterator({ destroyOnReturn: false });
   }
 
-  /** Waits for bytes and leaves them unread. False at the end of the input. May run beside a reader. */
+  /**
+   * Waits for bytes without consuming them. Returns false at the end of the input. May be called
+   * while another read is in progress.
+   */
   hasMore(): Promise<boolean> {
     return this.#buffered.length > 0 ? Promise.resolve(true) : this.#fill();
   }
@@ -29,8 +32,9 @@ export class Link {
   }
 
   /**
-   * Reads as Latin-1 up to the end of the first match of `end`. Reads nothing and returns undefined if
-   * there is none within `bytesMax` or the input, or if `isWorthWaiting` refuses what has arrived.
+   * Reads Latin-1 text up to the end of the first match of `end`. Consumes nothing and returns
+   * undefined if there is no match within `bytesMax` or before the input ends, or if
+   * `isWorthWaiting` returns false for the text so far.
    */
   async readThrough(
     end: RegExp,
@@ -52,7 +56,7 @@ export class Link {
     this.#buffered = Buffer.concat([Buffer.from(text, 'latin1'), this.#buffered]);
   }
 
-  /** Resolves when there is room for more. What is written in one turn is sent together. */
+  /** Writes, and resolves when the socket can take more. Writes in one tick are sent together. */
   async write(bytes: Buffer): Promise<void> {
     const { socket } = this;
     socket.cork();
@@ -60,13 +64,13 @@ export class Link {
     if (!socket.write(bytes)) await once(socket, 'drain', { signal: this.#closed.signal });
   }
 
-  /** Copies the rest of the input, and its end. */
+  /** Copies the rest of the input to `other`, then closes the sending side of `other`. */
   async copyTo(other: Link): Promise<void> {
     for (let bytes = await this.read(); bytes; bytes = await this.read()) await other.write(bytes);
     other.socket.end();
   }
 
-  /** Closes with a reset, if the connection is still in a state for one. */
+  /** Closes with a TCP reset, or just destroys the socket if its state does not allow a reset. */
   reset(): void {
     const { socket } = this;
     if (socket.destroyed || socket.connecting || socket.writableEnded) socket.destroy();

@@ -9,7 +9,7 @@ import type { HttpFault } from './http-fault.ts';
 
 export type Message<H extends Head> = {
   readonly head: H;
-  /** What has arrived, or is still to arrive, behind the head. */
+  /** The original body, which may still be arriving. */
   readonly pieces: Pieces;
   /** If set, it is sent in place of the pieces. */
   readonly body?: Buffer;
@@ -17,9 +17,9 @@ export type Message<H extends Head> = {
 
 /** Larger bodies are not patched. */
 const BODY_BYTES_MAX = 1024 * 1024;
-/** Over all connections. Bodies that arrive beyond it are not patched. */
+/** The most bytes buffered over all connections. Beyond it, bodies pass unpatched. */
 const HELD_BYTES_MAX = 32 * BODY_BYTES_MAX;
-/** What a piece costs besides its bytes. */
+/** The memory that is counted for each buffered piece in addition to its bytes. */
 const PIECE_BYTES = 128;
 
 /** Changes the bodies of one fault's messages. */
@@ -68,7 +68,7 @@ export class BodyChanger {
     }
   }
 
-  /** Undefined if there is no patch, or the content is not JSON. */
+  /** Returns the patched content, or undefined if there is no patch or the content is not JSON. */
   #patched(content: Buffer, encoding: string): Buffer | undefined {
     if (this.#patch === undefined) return undefined;
     try {
@@ -82,7 +82,7 @@ export class BodyChanger {
   }
 }
 
-/** The message with that body, and the fields that describe it. */
+/** Returns the message with a new body, and with header fields that match that body. */
 export function withBody<H extends Head>({ head, pieces }: Message<H>, body: Buffer): Message<H> {
   const fields = {
     'Content-Length': String(body.length),

@@ -14,7 +14,7 @@ const FAMILIES = {
   IPv6: { domain: 10, level: 41, transparent: 75 },
 } as const;
 const SOCK_STREAM_CLOEXEC = 0x80001;
-/** Source ports that are tried before the client's address is given up. */
+/** How many source ports are tried before connecting without the client's address. */
 const PORT_ATTEMPTS = 32;
 
 const libc = koffi.load('libc.so.6');
@@ -26,7 +26,10 @@ export function acceptTransparently(server: Server, family: IpFamily): void {
   makeTransparent((server as Server & { _handle: { fd: number } })._handle.fd, family);
 }
 
-/** Connects to `host` from `source`; if no port is free for that, from an address of its own. */
+/**
+ * Connects to `host` with the source address `source`. If no source port is free, connects from the
+ * pod's own address instead.
+ */
 export async function connectAs(source: string, host: string, port: number): Promise<Socket> {
   for (let attempt = 0; attempt < PORT_ATTEMPTS; attempt++) {
     const localPort = 1 + randomInt(SOURCE_PORT_MAX);

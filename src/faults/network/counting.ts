@@ -1,4 +1,7 @@
-/** The rules that count a fault's packets without those of Skein's own path probes. Pure. */
+/**
+ * The rules that count a fault's packets, leaving out the probes with which Skein's diagnostics
+ * test network paths. Pure.
+ */
 
 import { PROBE_MSS } from '../../lib/linux/half-open.ts';
 import type { LocalPod, Side } from './placement.ts';
@@ -14,9 +17,10 @@ const HANDSHAKES_MAX = 65_536;
 export const count = (side: Side): string => `jump count_${side}`;
 
 /**
- * What `count` needs in the table `inet`. A probe consists of SYNs, the pod's SYN-ACKs, and resets.
- * Only its SYN can be recognized, so a SYN-ACK or reset from the `senders` counts only if it answers
- * a recorded SYN, which is a client's.
+ * Returns the sets and chains that `count` needs in the `inet` table.
+ * A probe consists of SYNs, the pod's SYN-ACKs, and resets, but only its SYN can be recognized. So
+ * the SYNs of real clients are recorded, and a SYN-ACK or reset from the `senders` is counted only
+ * if it answers a recorded SYN.
  */
 export function countingParts(
   counter: string,
@@ -40,7 +44,8 @@ export function countingParts(
   const chains: Chain[] = [
     { name: 'count_sent', rules: [...skipProbeAnswers, `counter name ${counter}`] },
     { name: 'count_received', rules: [UNLESS_PROBE, `${RESET} return`, `counter name ${counter}`] },
-    // Before and after source NAT: at the pod's link an answer still has the translated address.
+    // Record each SYN both before and after source NAT: at the pod's link, the answer still has the
+    // translated address.
     ...[89, 111].map((priority) => ({
       name: `handshakes_${priority}`,
       hook: `postrouting priority ${priority}`,

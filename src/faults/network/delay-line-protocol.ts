@@ -1,4 +1,7 @@
-/** What the delay line shares with those who start it: experiments and the lab. */
+/**
+ * The interface between the delay line (delay-line.ts, a substitute for netem) and the code that
+ * starts it: experiments and the lab.
+ */
 
 import { writeFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
@@ -8,7 +11,7 @@ import type { Impairment } from './effect.ts';
 export type DelayLineOptions = {
   /** The TAP device that the process makes, and that vanishes with it. */
   readonly device: string;
-  /** A frame that fits no line is dropped. */
+  /** The impairment for each pair of endpoints. A frame that matches no entry is dropped. */
   readonly lines: readonly {
     /** The MAC addresses of both ends, in any order. Default: all other frames. */
     readonly between?: readonly [string, string];
@@ -16,7 +19,10 @@ export type DelayLineOptions = {
   }[];
   /** An nftables script. Its tables with the flag `owner` vanish with the process. Default: none. */
   readonly ruleset?: string;
-  /** Keeps the counters as JSON, also those of an earlier process. Default: none. */
+  /**
+   * A JSON file in which the counters are saved. They continue from an earlier process's values.
+   * Default: none.
+   */
   readonly countersFile?: string;
 };
 
@@ -29,7 +35,10 @@ export function delayLineCommand(options: DelayLineOptions): Command {
   return [process.execPath, SCRIPT, JSON.stringify(options)];
 }
 
-/** Keeps the kernel from sending frames of its own, which would be counted, on a link that is still down. */
+/**
+ * Disables IPv6 on a link, so that the kernel sends no frames of its own, which would be counted.
+ * Call it while the link is still down.
+ */
 export function silenceLink(name: string): void {
   try {
     writeFileSync(`/proc/sys/net/ipv6/conf/${name}/disable_ipv6`, '1');

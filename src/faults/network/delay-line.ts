@@ -1,6 +1,7 @@
 /**
- * The delay line, a process that stands in for netem: it reads frames from its TAP device, and writes
- * them back when and as the emulator decides. Its argument is the JSON of `DelayLineOptions`.
+ * The delay line, a process that substitutes for netem. It reads frames from its TAP device, and
+ * writes them back delayed, duplicated, corrupted or not at all, as emulator.ts decides. Its
+ * argument is the JSON of `DelayLineOptions`.
  */
 
 import { execFileSync } from 'node:child_process';
@@ -21,12 +22,16 @@ const TUNSETIFF = 0x400454ca;
 const IFF_TAP = 0x0002;
 const IFF_NO_PI = 0x1000;
 const FRAME_BYTES_MAX = 65_536;
-/** Frames that wait to be read, for instance during a garbage collection. */
+/**
+ * The TAP device's queue length, for frames that arrive during a pause such as a garbage
+ * collection.
+ */
 const UNREAD_FRAMES_MAX = 10_000;
 const SAVE_COUNTERS_MS = 100;
 const ALL_FRAMES = '';
 
-// An ordinary exit would wait for the pending read, while frames are still sent here.
+// Die by SIGKILL on an error. An ordinary exit would wait for the pending read, and meanwhile
+// frames would still be sent to this process.
 process.on('uncaughtException', (error) => {
   writeSync(2, `${error.message}\n`);
   process.kill(process.pid, 'SIGKILL');
@@ -39,7 +44,7 @@ const counters: EmulatorCounters =
   countersFile !== undefined && existsSync(countersFile)
     ? JSON.parse(readFileSync(countersFile, 'utf8'))
     : zeroCounters();
-/** By the frame's two MAC addresses in hexadecimal digits. */
+/** Keyed by a frame's destination and source MAC addresses, in hexadecimal digits. */
 const emulators = new Map<string, Emulator>(
   lines.flatMap(({ between, impairment }) => {
     const [a, b] = (between ?? []).map((mac) => mac.replaceAll(':', ''));
@@ -69,7 +74,10 @@ function openTap(): number {
   return fd;
 }
 
-/** The context is never freed: its netlink socket owns the tables. */
+/**
+ * Applies an nftables script. The context is never freed, because its netlink socket owns the
+ * tables: the kernel deletes them when the socket closes.
+ */
 function applyOwned(script: string): void {
   const library = koffi.load('libnftables.so.1');
   const context: unknown = library.func('void *nft_ctx_new(uint32_t flags)')(0);

@@ -1,4 +1,7 @@
-/** An experiment's detour: a veth pair with netem, or with the delay line where the kernel has none. */
+/**
+ * An experiment's detour: a veth pair through which the matched frames are diverted. They are
+ * impaired there by netem, or by the delay line (delay-line.ts) if the kernel has no netem.
+ */
 
 import { createHash } from 'node:crypto';
 import { readFile } from 'node:fs/promises';
@@ -26,7 +29,7 @@ const MTU = ['mtu', '65535'];
 const START_DEADLINE_MS = 10_000;
 const POLL_MS = 10;
 
-/** Makes what is missing of the detour. Rejects with network-failed if all slots are taken. */
+/** Creates the missing parts of the detour. Rejects with network-failed if all slots are taken. */
 export async function ensureDetour(lease: FaultLease, effect: Effect): Promise<Detour> {
   const { a, b } = devicesOf(lease);
   const links = await readLinks();
@@ -45,7 +48,7 @@ export async function ensureDetour(lease: FaultLease, effect: Effect): Promise<D
   return detour;
 }
 
-/** What the detour has done. Rejects with network-failed if its delay line has died. */
+/** Returns the detour's packet counters. Rejects with network-failed if its delay line has died. */
 export async function measureDetour(
   lease: FaultLease,
   effect: Effect,
@@ -53,7 +56,7 @@ export async function measureDetour(
   const names = await lease.names();
   if (!names.includes('tables')) return {};
   const { a, b } = devicesOf(lease);
-  // Also shows that the table is still there.
+  // This read also rejects if the table has been removed.
   const { entered = 0 } = await readCounters(lease, 'netdev');
   const counters = names.includes(DELAY_LINE)
     ? await measureDelayLine(lease)
@@ -73,7 +76,7 @@ export async function runTc(lines: readonly string[]): Promise<void> {
   if (lines.length > 0) await runCommand('tc', ['-batch', '-'], { input: `${lines.join('\n')}\n` });
 }
 
-/** A link's name has at most 15 characters. */
+/** Names the devices by a hash of the lease's id, since a link's name has at most 15 characters. */
 function devicesOf({ id }: FaultLease): Record<'a' | 'b' | 'tap', string> {
   const stem = `chaos${createHash('sha256').update(id).digest('hex').slice(0, 9)}`;
   return { a: `${stem}a`, b: `${stem}b`, tap: `${stem}t` };
@@ -89,7 +92,8 @@ async function addPair(lease: FaultLease): Promise<void> {
 }
 
 async function takeSlot(device: string): Promise<number> {
-  // Another experiment may be faster, which the next round shows.
+  // Another experiment may take the same slot first. The command then fails, and the next round
+  // looks for another slot.
   for (let round = 0; ; round++) {
     const taken = new Set((await readLinks()).flatMap(({ altnames = [] }) => altnames));
     const slot = [...Array(SLOTS).keys()].find((one) => !taken.has(SLOT_NAME + one));
@@ -117,7 +121,8 @@ async function takeSlot(device: string): Promise<number> {
 async function impair(lease: FaultLease, detour: Detour, effect: Effect): Promise<void> {
   const netem = ['qdisc', 'add', 'dev', detour.a, 'root', 'netem', ...netemOptions(effect)];
   const isFirst = !(await lease.names()).includes(DELAY_LINE);
-  // netem counts neither duplicates nor corruption, so without a delay nothing would prove them.
+  // netem counts neither duplicates nor corruption. Without a delay, no counter would then prove
+  // that the fault had an effect, so use the delay line.
   const isCountable = effect.delay !== undefined || !(effect.duplicate || effect.corrupt);
   if (
     isFirst &&
@@ -158,13 +163,16 @@ const countersFileOf = ({ directory }: FaultLease): string => `${directory}/dela
 
 async function measureDelayLine(lease: FaultLease): Promise<Record<string, number>> {
   runningOutput(lease);
-  // It is written after the first frame.
+  // The file does not exist until the delay line has handled its first frame.
   const text = await readFile(countersFileOf(lease), 'utf8').catch(() => '{}');
   const counters = Object.entries(JSON.parse(text) as Record<string, number>);
   return Object.fromEntries(counters.filter(([, packets]) => packets > 0));
 }
 
-/** netem counts nothing but drops. `packetsMatched` are those that it may have changed. */
+/**
+ * Derives the counters from netem, which itself counts only drops. `packetsMatched` are the packets
+ * that it may have duplicated or corrupted.
+ */
 function netemCounters(
   qdiscs: readonly Qdisc[],
   { delay, duplicate, corrupt }: Effect,

@@ -1,8 +1,9 @@
 /**
- * The table `netdev`, which leads marked frames from a pod's link into the detour and back. Pure.
- *
- * In the detour a frame's source MAC address holds two bytes for its lane, and four more: on the way
- * to a pod its mark, and on the way from a pod the slot that it has passed.
+ * The `netdev` table, which diverts marked frames from a pod's link into the experiment's detour (a
+ * veth pair, see detour.ts) and back. Pure.
+ * Inside the detour, a frame's source MAC address carries data. The first two bytes (LANE) identify
+ * the pod's link and the direction. For a frame to a pod, the other four (CARGO) hold its packet
+ * mark. For a frame from a pod, they hold the slot of the experiment that it has passed.
  */
 
 import type { Side } from './placement.ts';
@@ -18,10 +19,12 @@ export type Lane = {
   readonly limiter?: string;
 };
 
-/** The ends of an experiment's veth pair, and its slot. */
+/** The two ends of an experiment's veth pair, and the experiment's slot (0 to SLOTS - 1). */
 export type Detour = { readonly a: string; readonly b: string; readonly slot: number };
 
-/** The upper half of the mark. */
+/**
+ * How many experiments on a node can have a detour. Each has a bit in the upper half of the mark.
+ */
 export const SLOTS = 16;
 export const LANES_MAX = 0xfff;
 
@@ -35,7 +38,10 @@ const bitOf = (slot: number): number => 0x10000 << slot;
 export const setBit = (slot: number): string => `meta mark set meta mark | ${hex(bitOf(slot))}`;
 export const clearBit = (slot: number): string => `meta mark set meta mark & ${hex(~bitOf(slot))}`;
 
-/** Copy the slots' bits between mark and frame, one by one: nft refuses to mix the two types. */
+/**
+ * Chains that copy the slots' bits from the packet mark into the frame (`stow`) and back
+ * (`unstow`). They copy bit by bit, because nft refuses to mix the two data types.
+ */
 const CARGO_CHAINS: readonly Chain[] = Object.entries({
   stow: (bit: string) => `meta mark & ${bit} != 0 ${CARGO} set ${CARGO} | ${bit}`,
   unstow: (bit: string) => `${CARGO} & ${bit} != 0 meta mark set meta mark | ${bit}`,
@@ -44,12 +50,14 @@ const CARGO_CHAINS: readonly Chain[] = Object.entries({
   rules: Array.from({ length: SLOTS }, (_, slot) => rule(hex(bitOf(slot)))),
 }));
 
-/** The first two bytes of a locally administered unicast address. */
+/** Encodes a lane's number as the first two bytes of a locally administered unicast MAC address. */
 export function tagOf({ number }: Lane): number {
   return ((number & 0xf00) << 4) | 0x0200 | (number & 0xff);
 }
 
-/** Counts the frames that enter the detour as `entered`. */
+/**
+ * Returns the table for these lanes. Its counter `entered` counts the frames that enter the detour.
+ */
 export function diversionTable({ a, b, slot }: Detour, lanes: readonly Lane[]): Table {
   const passed = hex(PASSED_FIRST_SLOT + slot);
   const ifMarked = [`meta mark & ${hex(bitOf(slot))} == 0 accept`, clearBit(slot)];
@@ -63,7 +71,7 @@ export function diversionTable({ a, b, slot }: Detour, lanes: readonly Lane[]): 
       return [{ name, hook: `egress device "${link}" priority ${slot}`, rules }];
     }
     const rules = [
-      // The detour's devices took it for another host's frame.
+      // The detour's devices classified a returning frame as meant for another host. Undo that.
       `${CARGO} ${passed} meta pkttype set host`,
       ...ifMarked,
       `${CARGO} ${passed}-${hex(PASSED_FIRST_SLOT + SLOTS - 1)} accept`,
@@ -74,7 +82,8 @@ export function diversionTable({ a, b, slot }: Detour, lanes: readonly Lane[]): 
     const hook = `ingress device "${link}" priority ${AFTER_ALL_SLOTS}`;
     return [own, { name: `${name}_limit`, hook, rules: [`fwd to "${limiter}"`] }];
   };
-  // Only tc can make a frame arrive on a link again, so the frames from pods return by its filters.
+  // Only frames to pods are returned here. Frames from pods return through tc filters, because only
+  // tc can make a frame arrive on a link again.
   const back = lanes
     .filter(({ side }) => side === 'received')
     .map((lane) => `${LANE} ${hex(tagOf(lane))} fwd to "${lane.link}"`);
@@ -91,7 +100,10 @@ export function diversionTable({ a, b, slot }: Detour, lanes: readonly Lane[]): 
   return { family: 'netdev', objects: ['counter entered {}'], chains };
 }
 
-/** The script by which the delay line, with its device `tap`, takes the frames where they turn. */
+/**
+ * Returns the nftables script that routes frames through the delay line's device `tap`, at the far
+ * end `b` of the detour, where they would otherwise turn back.
+ */
 export function delayLineRuleset(table: string, { b }: Detour, tap: string): string {
   return `table netdev ${table} {
   flags owner

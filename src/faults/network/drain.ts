@@ -1,15 +1,18 @@
-/** Lets the frames that are delayed at the end of a fault arrive. */
+/** When a fault ends, gives the frames that are still being delayed time to arrive. */
 
 import type { FaultLease } from '../types.ts';
 import type { Effect } from './effect.ts';
 import { expireCommand } from './tables.ts';
 
 const DRAIN = 'drain';
-/** The lease has 5 s for all its inverses. */
+/** The longest wait. All of a lease's undo commands together have 5 s. */
 const DELAY_MS_MAX = 2000;
 const MARGIN_MS = 100;
 
-/** Records an inverse that stops the matching, and waits. To be called once the tables are on record. */
+/**
+ * Records an undo command that stops matching new packets and then waits. Call it after the tables
+ * are recorded: undo commands run newest first, so it then runs before the tables are deleted.
+ */
 export async function drainAtEnd(lease: FaultLease, { delay }: Effect): Promise<void> {
   if (delay === undefined || (await lease.names()).includes(DRAIN)) return;
   const waitMs = Math.ceil(Math.min(delay.latencyMs + delay.jitterMs, DELAY_MS_MAX)) + MARGIN_MS;

@@ -1,6 +1,9 @@
 /** What a network fault does to the packets that it matches. */
 
-/** A probability, and the weight of the previous draw in the next. Both are from 0 to 100. */
+/**
+ * `percent` is a probability. `correlation` is the weight of the previous random number in the
+ * next. Both are from 0 to 100.
+ */
 export type Chance = { readonly percent: number; readonly correlation: number };
 
 export type Delay = {
@@ -9,7 +12,7 @@ export type Delay = {
   readonly jitterMs: number;
   /** From 0 to 100. */
   readonly correlation: number;
-  /** Once `gap - 1` packets were delayed, the next has this chance to pass at once. */
+  /** After `gap - 1` delayed packets, the next packet has this chance to pass without delay. */
   readonly reorder?: Chance & { readonly gap: number };
 };
 
@@ -29,7 +32,7 @@ export type TokenBucket = {
   readonly peak?: { readonly bitsPerSecond: number; readonly burstBytes: number };
 };
 
-/** A partition is a loss of 100 percent. Each pod has a bucket of its own. */
+/** A partition is expressed as a loss of 100 percent. Each pod gets its own token bucket. */
 export type Effect = Impairment & { readonly bucket?: TokenBucket };
 
 /** Most packets that netem or the delay line holds. Further ones are dropped, as by a router. */

@@ -1,4 +1,7 @@
-/** Decides the fate of frames by netem's rules, so that both give the same results. Pure. */
+/**
+ * Decides whether frames are dropped, delayed, duplicated or corrupted. It follows netem's rules,
+ * so that the delay line and netem give the same results. Pure.
+ */
 
 import { type Chance, HELD_PACKETS_MAX, type Impairment } from './effect.ts';
 
@@ -9,7 +12,9 @@ export type EmulatorCounters = Record<
   number
 >;
 
-/** Takes a frame and the number of frames that wait, and returns what leaves when. */
+/**
+ * Takes a frame and the number of frames being held. Returns the frames to send, with their delays.
+ */
 export type Emulator = (frame: Buffer, held: number) => readonly Departure[];
 
 const ETHERNET_HEADER_BYTES = 14;
@@ -78,7 +83,7 @@ function happens(chance: Chance | undefined, random: () => number): () => boolea
   return () => draw() * 100 < chance.percent;
 }
 
-/** The Ethernet header stays: it leads the frame back. */
+/** Flips one random bit after the Ethernet header, which is needed to route the frame back. */
 function withFlippedBit(frame: Buffer, random: () => number): Buffer {
   const copy = Buffer.from(frame);
   const bit = Math.floor(random() * (copy.length - ETHERNET_HEADER_BYTES) * 8);

@@ -17,14 +17,17 @@ export type HostPartition = {
   /** `to` drops what the host sends to its peers, `from` what it receives. */
   readonly direction: 'to' | 'from' | 'both';
   /**
-   * Ports of the host that are cut off from every address but `except`. A peer behind NAT comes from
-   * an address that can change, and that other clients share. Default: none.
+   * Ports of the host that are closed to every address but those in `except`. This cuts off peers
+   * behind NAT, which cannot be listed in `peers`: their address can change, and other clients
+   * share it. Default: none.
    */
   readonly closed?: {
     readonly ports: readonly { readonly protocol: 'tcp' | 'udp'; readonly port: number }[];
     readonly except: readonly string[];
   };
-  /** The host's TCP connections from this range of its ports to these ports pass. Default: none. */
+  /**
+   * Exempts the host's TCP connections from the range `localPorts` to `peerPorts`. Default: none.
+   */
   readonly spared?: {
     readonly localPorts: readonly [first: number, last: number];
     readonly peerPorts: readonly number[];
@@ -37,7 +40,8 @@ type Way = Readonly<
 
 const DROP = 'counter name packetsDropped drop';
 
-// After NAT and before connection tracking: where a cable would be.
+// Packets are dropped as close to the wire as possible: after NAT when sent, and before connection
+// tracking when received.
 const SENT: Way = {
   name: 'sent',
   hook: 'postrouting priority 450',
@@ -58,8 +62,8 @@ const RECEIVED: Way = {
 };
 
 /**
- * Makes the partition, or replaces its peers. `renewNetworkFault` extends it, and `readCounters` has
- * `packetsDropped`. Rejects with config-invalid for a malformed peer.
+ * Creates the partition, or replaces its peers. `renewNetworkFault` extends it, and `readCounters`
+ * reports its `packetsDropped`. Rejects with config-invalid for a malformed peer.
  */
 export async function partitionHost(
   lease: FaultLease,

@@ -16,14 +16,16 @@ import {
 /** Where a rule runs. At `ingress` there is neither connection tracking nor NAT yet. */
 type Hook = 'ingress' | keyof typeof HOOKS;
 
-/** All come after DNAT and NetworkPolicies; only `masqueraded` comes after source NAT. */
+/** All these hooks run after DNAT and NetworkPolicies. Only `masqueraded` runs after source NAT. */
 const HOOKS = {
   postrouting: 'postrouting priority 90',
   masqueraded: 'postrouting priority 110',
   input: 'input priority 90',
 } as const;
 const SENDER_HOOKS = ['postrouting', 'masqueraded', 'input'] as const;
-/** As kube-proxy's KUBE-MARK-DROP. */
+/**
+ * Marks a packet to be dropped at the pod's link. The bit is that of kube-proxy's KUBE-MARK-DROP.
+ */
 const DROP_MARK = '0x8000';
 const FAMILIES = ['IPv4', 'IPv6'] as const;
 const PREAMBLE = [UNLESS_EXPIRED, NEIGHBOUR_DISCOVERY];
@@ -36,12 +38,16 @@ const FIELDS = {
   received: { pod: 'daddr', peer: 'saddr', port: 'sport', asClient: 'reply' },
 } as const;
 
-/** Both tables, to drop `percent` of the matched packets and count them as `packetsDropped`. */
+/**
+ * Returns the `inet` and `netdev` tables that drop `percent` of the matched packets, and count them
+ * as `packetsDropped`.
+ */
 export function dropTables(matches: readonly Match[], percent: number): Table[] {
   const spared = `numgen random mod ${DRAWS} >= ${Math.round((percent / 100) * DRAWS)} accept`;
   const draw = percent < 100 ? [spared] : [];
   const counting = countingParts('packetsDropped', podsOn(matches, 'sent'));
-  // Connection tracking keeps the choice of a backend only for a packet that passes postrouting.
+  // Connection tracking keeps the choice of a Service's backend only if the first packet passes
+  // postrouting. So only mark such a packet here, and drop it later at the pod's link.
   const later = `ct status & (dnat | confirmed) == dnat meta mark set meta mark | ${DROP_MARK} accept`;
   const base = (side: Side, hook: keyof typeof HOOKS): Chain =>
     hooked(side, hook, [...PREAMBLE, ...rulesOf(matches, { side, hook }, `goto lose_${side}`)]);
@@ -64,8 +70,8 @@ export function dropTables(matches: readonly Match[], percent: number): Table[] 
 }
 
 /**
- * Sets the bit of `slot` in the mark of the matched packets, just before their pod's link, and counts
- * them as `marked`.
+ * Returns the table that sets the bit of `slot` in the mark of matched packets, just before they
+ * are diverted at their pod's link. It counts them as `marked`.
  */
 export function markTable(matches: readonly Match[], slot: number): Table {
   const counting = countingParts('marked', podsOn(matches, 'sent'));
@@ -74,7 +80,7 @@ export function markTable(matches: readonly Match[], slot: number): Table {
     rules: [count(side), `${setBit(slot)} accept`],
   }));
   const received = [
-    // Another program may use the same bit earlier on the way.
+    // Clear the bit first: another program may have used it earlier on the packet's path.
     ...eachFamily(podsOn(matches, 'received'), (ip, ips) => `${ip} daddr ${ips} ${clearBit(slot)}`),
     ...PREAMBLE,
     ...rulesOf(matches, { side: 'received', hook: 'postrouting' }, 'goto mark_received'),
@@ -106,7 +112,11 @@ export function markTable(matches: readonly Match[], slot: number): Table {
   return { family: 'inet', objects: [...objects, ...counting.objects], emptied, chains };
 }
 
-/** Records matched flows with the addresses that they have on the sender's link. */
+/**
+ * Returns chains that record matched flows in the sets `flows_*`, with the addresses that they have
+ * on the sender's link. There NAT has not happened yet, so only these sets identify a translated
+ * flow.
+ */
 function learningChains(matches: readonly Match[]): Chain[] {
   const change = (verb: 'update' | 'delete'): string[] =>
     Object.values(SYNTAX).flatMap(({ ip }) =>
@@ -120,7 +130,7 @@ function learningChains(matches: readonly Match[]): Chain[] {
         );
       }),
     );
-  // A new connection with the same ports may have another backend.
+  // Forget a flow when a new connection reuses its ports, since that may get another backend.
   const forget = eachFamily(
     podsOn(matches, 'sent'),
     (ip, ips) => `${ip} saddr ${ips} ct state new goto forget`,

@@ -1,4 +1,7 @@
-/** Decides where the packets of a flow are hit, so that each is hit once in the whole cluster. Pure. */
+/**
+ * Decides on which node and link a fault is applied to the packets of a flow, so that each packet
+ * is affected once in the whole cluster. Pure.
+ */
 
 import type { Effect } from './effect.ts';
 
@@ -8,7 +11,10 @@ export type LocalPod = { readonly link: string; readonly ips: readonly string[] 
 /** An address or a CIDR block, and with a `port` only TCP, UDP and SCTP at that port. */
 export type Peer = { readonly address: string; readonly port?: number };
 
-/** Pods whose nodes all carry out the fault: the addresses of all, and those that are here. */
+/**
+ * A group of pods whose nodes all apply the fault. `addresses` are the IPs of all its pods, and
+ * `local` its pods on this node.
+ */
 export type PodGroup = {
   readonly addresses: readonly string[];
   readonly local: readonly LocalPod[];
@@ -19,7 +25,7 @@ export type Flow =
   | { readonly senders: PodGroup; readonly receivers: PodGroup }
   | { readonly side: Side; readonly pods: PodGroup; readonly others: readonly Peer[] | 'all' };
 
-/** As the pod sees it. */
+/** A packet's direction, as the local pod sees it. */
 export type Side = 'sent' | 'received';
 
 export type Match = {
@@ -27,16 +33,18 @@ export type Match = {
   readonly pods: readonly LocalPod[];
   readonly peers: readonly Peer[] | 'all';
   /**
-   * `hidden`: only packets that the peer's link cannot recognize, since this node masquerades the
-   * connection or is the peer. `named`: a peer is also the address that the pod dialled, such as a
-   * cluster IP.
+   * `plain`: the packets between the pods and the peers.
+   * `hidden`: only the packets that the rules at the peer's link cannot recognize, because this
+   * node masquerades the connection or is itself the peer.
+   * `named`: a peer also matches the address that the pod dialled, such as a cluster IP.
    */
   readonly scope: 'plain' | 'hidden' | 'named';
 };
 
-/** Returns what this node has to match. Every match has a pod, and a peer. */
+/** Returns the matches that this node must install. Each has at least one pod and one peer. */
 export function placeFlows(flows: readonly Flow[], effect: Effect): Match[] {
-  // A rate belongs to the sender. Else the receiver's link is better: it comes after DNAT.
+  // A rate limit belongs at the sender. Other effects are better applied at the receiver's link,
+  // which packets reach after DNAT.
   const isAtSender = effect.bucket !== undefined;
   const matches = flows.flatMap((flow): Match[] => {
     if ('side' in flow) {
@@ -57,12 +65,15 @@ export function podsOn(matches: readonly Match[], side: Side): LocalPod[] {
 }
 
 function plain(side: Side, { local }: PodGroup, peers: PodGroup): Match {
-  // A local pod has its IPs before its status shows them.
+  // Add the IPs of local pods, which are known here before the pods' status shows them.
   const addresses = new Set([...peers.addresses, ...peers.local.flatMap(({ ips }) => ips)]);
   return { side, pods: local, peers: [...addresses].map(asPeer), scope: 'plain' };
 }
 
-/** Local peers are left out: their own match sees through this node's NAT. */
+/**
+ * Leaves out the peers on this node: their `plain` match already recognizes packets despite this
+ * node's NAT.
+ */
 function hidden(side: Side, { local }: PodGroup, peers: PodGroup): Match {
   const here = new Set(peers.local.flatMap(({ ips }) => ips));
   const elsewhere = peers.addresses.filter((address) => !here.has(address));

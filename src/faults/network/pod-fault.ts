@@ -13,9 +13,9 @@ import { checkAddresses, readCounters, replaceTables } from './tables.ts';
 import { laneLines } from './traffic-control.ts';
 
 /**
- * Makes the effect hold for exactly these flows, until the lease's deadline; `renewNetworkFault`
- * extends it. A lease keeps its first effect. Rejects with config-invalid for a malformed address or
- * link, and with command-failed or network-failed.
+ * Applies the effect to exactly these flows until the lease's deadline, which `renewNetworkFault`
+ * extends. Later calls may change the flows, but a lease keeps its first effect. Rejects with
+ * config-invalid for a malformed address or link, and with command-failed or network-failed.
  */
 export async function applyPodFault(
   lease: FaultLease,
@@ -33,7 +33,7 @@ export async function applyPodFault(
   if (onlyDrops(effect)) {
     return replaceTables(lease, dropTables(matches, effect.loss?.percent ?? 0));
   }
-  // Each step is ready before the next one sends frames to it.
+  // The order matters: each part must exist before the next part sends frames to it.
   const detour = await ensureDetour(lease, effect);
   const lanes = await assignLanes(lease, matches);
   await runTc(lanes.flatMap((lane) => laneLines(detour, lane, effect.bucket)));
@@ -51,6 +51,7 @@ export async function measurePodFault(
   const counted = await readCounters(lease);
   if (onlyDrops(effect)) return counted;
   const ofDetour = await measureDetour(lease, effect);
-  // The detour counts path probes too, and these alone prove nothing.
+  // The detour also counts the path probes of diagnostics, and these do not prove that real traffic
+  // was affected. So report nothing until another packet has been marked.
   return counted['marked'] ? ofDetour : {};
 }

@@ -1,4 +1,7 @@
-/** The links of pods: their lanes, and the way past the CNI plugin `bandwidth`. */
+/**
+ * Assigns lanes (a pod's link in one direction) to pods, and lets their frames bypass the tc filter
+ * of the CNI plugin `bandwidth`, which would take them before nftables sees them.
+ */
 
 import { readFile, rename, writeFile } from 'node:fs/promises';
 import { invariant } from '../../lib/invariant.ts';
@@ -12,7 +15,7 @@ export type Link = { readonly ifname: string; readonly altnames?: readonly strin
 
 type Filter = { readonly options?: { readonly actions?: readonly { readonly to_dev?: string }[] } };
 
-/** The plugin's devices. */
+/** The name prefix of the devices that the `bandwidth` plugin creates. */
 const LIMITER_PREFIX = 'bwp';
 const BYPASS = 'bypass-';
 
@@ -20,12 +23,18 @@ export async function readLinks(): Promise<readonly Link[]> {
   return JSON.parse(await runCommand('ip', ['-j', 'link', 'show']));
 }
 
-/** An inverse that runs `remove` only if `find` succeeds. The words of both are Skein's own. */
+/**
+ * Returns an undo command that runs `remove` only if `find` succeeds. Both go through a shell
+ * unquoted, so they must contain no user input.
+ */
 export function unlessGone(find: readonly string[], remove: readonly string[]): Command {
   return ['sh', '-c', `! ${find.join(' ')} || ${remove.join(' ')}`];
 }
 
-/** The lanes that the matches need. A lane keeps its number, so that its frames find their way. */
+/**
+ * Returns the lanes that the matches need. An existing lane keeps its number, so that frames
+ * already in the detour return to the right link.
+ */
 export async function assignLanes(lease: FaultLease, matches: readonly Match[]): Promise<Lane[]> {
   const file = `${lease.directory}/lanes.json`;
   const former: readonly Lane[] = JSON.parse(await readFile(file, 'utf8').catch(() => '[]'));
@@ -33,7 +42,8 @@ export async function assignLanes(lease: FaultLease, matches: readonly Match[]):
   const used = new Set(former.map(({ number }) => number));
   const lanes: Lane[] = [];
   for (const side of ['sent', 'received'] as const) {
-    // A number stays on its side, since filters are replaced and never deleted.
+    // Odd numbers are for `sent` and even ones for `received`. A number must never change sides,
+    // because its tc filters are only replaced, never deleted.
     let number = side === 'sent' ? 1 : 2;
     for (const { link } of podsOn(matches, side)) {
       const known = former.find((lane) => lane.side === side && lane.link === link);
@@ -53,7 +63,9 @@ export async function assignLanes(lease: FaultLease, matches: readonly Match[]):
   return lanes;
 }
 
-/** Gives the plugin back the frames of pods that have no lane any more. */
+/**
+ * Removes the bypasses of pods that no longer have a lane, so that the plugin gets their frames.
+ */
 export async function dropStaleBypasses(lease: FaultLease, lanes: readonly Lane[]): Promise<void> {
   const wanted = new Set(lanes.flatMap(({ link, limiter }) => (limiter ? [BYPASS + link] : [])));
   for (const name of await lease.names()) {
@@ -61,7 +73,7 @@ export async function dropStaleBypasses(lease: FaultLease, lanes: readonly Lane[
   }
 }
 
-/** Puts a filter that passes every frame before the plugin's, which has the handle 800::800. */
+/** Adds a tc filter that passes every frame, ahead of the plugin's filter (handle 800::800). */
 export async function addBypasses(
   lease: FaultLease,
   lanes: readonly Lane[],

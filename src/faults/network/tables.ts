@@ -23,7 +23,7 @@ export type Table = {
   readonly family: 'inet' | 'netdev';
   /** Declarations of sets and counters. These keep their contents when the rules are replaced. */
   readonly objects: readonly string[];
-  /** The sets that start empty with new rules. Default: none. */
+  /** The sets that are emptied whenever the rules are replaced. Default: none. */
   readonly emptied?: readonly string[];
   readonly chains: readonly Chain[];
 };
@@ -34,7 +34,10 @@ export const SYNTAX = {
   IPv6: { ip: 'ip6', type: 'ipv6_addr' },
 } as const;
 
-/** The first rule on every path to an effect, in the table `inet`. */
+/**
+ * Lets packets pass once the set `active` has timed out. In the `inet` table, it must be the first
+ * rule on every path that leads to an effect.
+ */
 export const UNLESS_EXPIRED = 'meta nfproto != @active accept';
 export const NEIGHBOUR_DISCOVERY = 'icmpv6 type 133-137 accept';
 
@@ -48,7 +51,10 @@ const PROTOCOL_FAMILIES = { inet: 1, netdev: 5 } as const;
 
 export const tableName = ({ id }: Pick<FaultLease, 'id'>): string => `skein-chaos-${id}`;
 
-/** Throws config-invalid unless all are addresses or CIDR blocks. They become words of a script. */
+/**
+ * Throws config-invalid unless all are addresses or CIDR blocks. The check is needed because they
+ * are inserted into an nftables script.
+ */
 export function checkAddresses(addresses: readonly string[]): void {
   const malformed = addresses.find(
     (text) => text.includes('%') || !parseRange(text.includes('/') ? text : hostCidr(text)),
@@ -88,13 +94,18 @@ export async function replaceTables(lease: FaultLease, tables: readonly Table[])
   });
 }
 
-/** Moves the kernel's timeout to the lease's deadline. Does nothing before the first tables. */
+/**
+ * Extends the kernel's timeout to the lease's deadline. Does nothing if there are no tables yet.
+ */
 export async function renewNetworkFault(lease: FaultLease): Promise<void> {
   if (!(await lease.names()).includes('tables')) return;
   await runCommand('nft', ['-f', '-'], { input: renewal(lease) });
 }
 
-/** Ends the matching as the timeout would, and leaves the tables. It fails if they are gone. */
+/**
+ * Returns a command that stops the matching, as the timeout would, but keeps the tables. The
+ * command fails if the tables are gone.
+ */
 export function expireCommand(lease: FaultLease): Command {
   return ['nft', 'flush', 'set', 'inet', tableName(lease), 'active'];
 }
@@ -113,7 +124,7 @@ export async function readCounters(
 
 function renewal(lease: FaultLease): string {
   const set = `inet ${tableName(lease)} active`;
-  // A timeout of zero would mean none.
+  // Use at least 1 ms: a timeout of zero would mean no timeout.
   const timeout = `timeout ${Math.max(1, Math.ceil(lease.remainingMs()))}ms`;
   return `flush set ${set}\nadd element ${set} { ipv4 ${timeout}, ipv6 ${timeout} }\n`;
 }
@@ -125,7 +136,10 @@ async function chainsOf(family: Table['family'], table: string): Promise<string[
   return nftables.flatMap(({ chain }) => (chain?.table === table ? [chain.name] : []));
 }
 
-/** Over netlink, since this runs every second, and `nft` would first read the Services' rules. */
+/**
+ * Reads the counters over netlink. This runs every second, and `nft` would first read all the rules
+ * of Services each time.
+ */
 function dumpCounters(family: Table['family'], table: string): [string, number][] {
   const header = Buffer.from([PROTOCOL_FAMILIES[family], 0, 0, 0]);
   const request = Buffer.concat([header, attribute(OBJECT.table, Buffer.from(`${table}\0`))]);

@@ -1,9 +1,11 @@
-/** The arguments of tc for the detour. Pure. */
+/** The arguments of tc for an experiment's detour (see detour.ts). Pure. */
 
 import { type Detour, hex, type Lane, tagOf } from './diversion.ts';
 import { type Chance, HELD_PACKETS_MAX, type Impairment, type TokenBucket } from './effect.ts';
 
-/** htb only sorts frames into the lanes' buckets. */
+/**
+ * The htb classes limit nothing. They only sort frames into the token bucket (tbf) of each lane.
+ */
 const UNLIMITED = 'rate 1tbit burst 1g cburst 1g quantum 65536';
 
 /** The options of `tc qdisc … netem`. */
@@ -33,10 +35,13 @@ export function rootLines({ a, b }: Detour, bucket: TokenBucket | undefined): st
   ];
 }
 
-/** The lines for `tc -batch` that make a lane, also in the place of an earlier one of its number. */
+/**
+ * The lines for `tc -batch` that set up a lane, replacing any earlier lane with the same number.
+ */
 export function laneLines({ a, b }: Detour, lane: Lane, bucket: TokenBucket | undefined): string[] {
   const id = lane.number.toString(16);
-  // Offsets count from the IP header.
+  // Offsets count from the IP header, so -8 is the start of the source MAC address, with the lane's
+  // tag.
   const filter = `pref 1 handle 800::${id} protocol all u32 match u16 ${hex(tagOf(lane))} 0xffff at -8`;
   const back = `filter replace dev ${a} ingress ${filter} action mirred ingress redirect dev ${lane.link}`;
   return [

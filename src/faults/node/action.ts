@@ -1,27 +1,34 @@
-/** What an action on a node consists of. Its three steps run in three processes. */
+/**
+ * The interface of a NodeChaos action. Its three steps run in three processes: `prepare` in Skein,
+ * `strike` in the stand-in (stand-in.ts, which takes Skein's place during the fault), and `undo` in
+ * a process that the lease's watchdog starts.
+ */
 
 import type { Evidence } from '../saved-counters.ts';
 import type { FaultLease } from '../types.ts';
 
-/** Called twice a second while the fault holds. */
+/** Called twice a second while the fault lasts. Returns the counters that show its effect. */
 export type Hold = () => Promise<Evidence>;
 
 /** The node's own process, and its files. */
 export type LocalNode = {
   readonly pid: number;
-  /** Its program and arguments, which `skein join` hides from /proc. Default: those of /proc. */
+  /** The process's command line, which `skein join` hides from /proc. Default: read from /proc. */
   readonly words?: readonly string[];
   readonly dataDirectory: string;
 };
 
 export type Preparation = { readonly node: LocalNode; readonly lease: FaultLease };
 
-/** `Plan` is JSON. */
+/** A `Plan` is passed between processes through a file, so it must be JSON. */
 export interface Action<Request, Plan> {
-  /** In Skein. It disturbs nothing; it rejects with the remedy if the action is impossible here. */
+  /**
+   * Runs in Skein, and disturbs nothing yet. Rejects with the remedy if the action is impossible on
+   * this node.
+   */
   prepare(request: Request, preparation: Preparation): Promise<Plan>;
-  /** In the stand-in, at most once. */
+  /** Injects the fault. Runs in the stand-in, at most once. */
   strike(plan: Plan, lease: FaultLease): Promise<Hold>;
-  /** From the watchdog, after the stand-in's end; also without a strike, and perhaps twice. */
+  /** Run by the watchdog after the stand-in has ended. It may run twice, or without a `strike`. */
   undo?(plan: Plan): Promise<void>;
 }

@@ -1,11 +1,17 @@
-/** The actions on a node, and the file in which Skein orders one from the stand-in and the watchdog. */
+/**
+ * The NodeChaos actions, and the order file in which Skein describes a fault to the stand-in
+ * (stand-in.ts) and to the undo program (undo.ts).
+ */
 
 import { readFileSync } from 'node:fs';
 import type { Action } from './action.ts';
 import type { Inquiry } from './confirm.ts';
 import type { Daemon } from './daemon.ts';
 
-/** Loaded singly: a fault begins only when the stand-in has loaded its code. */
+/**
+ * Each action is imported on its own, because the time that the stand-in needs to load its code
+ * delays the fault.
+ */
 const ACTIONS = {
   kill: async () => (await import('./process-actions.ts')).kill,
   pause: async () => (await import('./process-actions.ts')).pause,
@@ -28,19 +34,23 @@ export type NodeFault = {
   [Name in ActionName]: { readonly action: Name } & RequestOf<Name>;
 }[ActionName];
 
-/** How the stand-in keeps the lease. */
+/** How the stand-in decides to renew or end the lease. */
 export type Watch = {
   readonly inquiry: Inquiry;
-  /** The lease is renewed also when no API answers. For faults that may cost the quorum. */
+  /**
+   * If true, the lease is renewed even when no API answers. For faults that may cost the quorum.
+   */
   readonly outlastsSilence: boolean;
-  /** The lease ends right after the strike. */
+  /** If true, the lease ends as soon as the fault has been injected. */
   readonly isMomentary: boolean;
 };
 
 export type Order = Watch & {
   readonly action: ActionName;
   readonly plan: unknown;
-  /** Skein, if the fault may end it without meaning to. */
+  /**
+   * Skein's process, if the fault may end it as a side effect. The undo program then restarts it.
+   */
   readonly bystander?: Daemon;
 };
 

@@ -9,7 +9,9 @@ import { requireServiceOnMachine, requireWholeMachine } from './whole-machine.ts
 type Shift = {
   readonly offsetMs: number;
   readonly bootedAtMs: number;
-  /** The running services that would set the clock right again. */
+  /**
+   * The running time services, which would correct the clock. They are stopped during the fault.
+   */
   readonly units: readonly string[];
 };
 
@@ -22,10 +24,12 @@ const TIME_SERVICES = [
   'ntpd',
   'openntpd',
 ];
-/** Half of the smallest shift. */
+/** `undo` leaves the clock alone if it is off by at most this much: half of the smallest shift. */
 const TOLERANCE_MS = 500;
 
-/** The time of the boot by the wall clock. It changes exactly as far as that clock is set. */
+/**
+ * The wall-clock time of the boot. Setting the wall clock changes it by exactly the same amount.
+ */
 export const bootedAtMs = (): number => Date.now() - bootMs();
 
 export const clock: Action<{ readonly offsetMs: number }, Shift> = {
@@ -45,7 +49,7 @@ export const clock: Action<{ readonly offsetMs: number }, Shift> = {
     requireWholeMachine();
     if (shift.units.length > 0) await systemctl('stop', ...shift.units);
     await setClock(shift.bootedAtMs + shift.offsetMs);
-    // Skein measures the shift on its own clock.
+    // No counters are needed: Skein measures the shift on its own clock.
     return async () => ({});
   },
   async undo(shift) {

@@ -3,7 +3,7 @@
 import { get } from 'node:https';
 import { json } from 'node:stream/consumers';
 
-/** What a stand-in needs for the question. */
+/** What the stand-in (stand-in.ts) needs to read the Injection `name` from the API. */
 export type Inquiry = {
   /** `host:port` of each replica's API. */
   readonly servers: readonly string[];
@@ -13,12 +13,16 @@ export type Inquiry = {
   readonly uid: string;
 };
 
-/** `reported`: it is wanted, and has the node's report of its target. */
+/**
+ * `reported` means that the fault is wanted, and that the Injection's status already has the node's
+ * report of its target. `none` means that no API answered.
+ */
 export type Answer = 'wanted' | 'reported' | 'withdrawn' | 'none';
 
 /**
- * The source ports of the questions, which a partition lets pass. They lie above the kernel's default
- * range for connections, and are used in turn because each rests for a minute after its use.
+ * The range of source ports for these requests, which a partition lets pass. It lies above the
+ * kernel's default ephemeral range. The ports are used in rotation, because each stays in TIME_WAIT
+ * for a minute after use.
  */
 export const INQUIRY_PORTS = [61_000, 61_999] as const;
 
@@ -33,7 +37,9 @@ const PORT_COUNT = INQUIRY_PORTS[1] - INQUIRY_PORTS[0] + 1;
 
 let turn = Math.floor(Math.random() * PORT_COUNT);
 
-/** Resolves with the first answer of any server. A read is linearizable, so each is up to date. */
+/**
+ * Resolves with the first answer of any server. Reads are linearizable, so any answer is current.
+ */
 export async function confirm(inquiry: Inquiry): Promise<Answer> {
   const answered = new AbortController();
   const deadline = setTimeout(() => answered.abort(), DEADLINE_MS);
@@ -47,7 +53,7 @@ export async function confirm(inquiry: Inquiry): Promise<Answer> {
   }
 }
 
-/** Rejects without an answer. */
+/** Asks one server. Rejects if it gives no usable answer. */
 function ask(server: string, inquiry: Inquiry, signal: AbortSignal): Promise<Answer> {
   const { authorityPem: ca, token, name, uid } = inquiry;
   const url = `https://${server}/apis/skein.io/v1/injections/${name}`;

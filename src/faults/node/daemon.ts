@@ -15,33 +15,36 @@ import type { LocalNode, Preparation } from './action.ts';
 /** How a process without a unit was started. */
 type Launch = {
   readonly program: string;
-  /** With the program's name. */
+  /** The command line, including the program's name. */
   readonly words: readonly string[];
-  /** What /proc shows of them. */
+  /** The command line as /proc shows it, which may differ from `words`. */
   readonly title: string;
   readonly env: Readonly<Record<string, string>>;
   readonly directory: string;
   /** The paths of standard output and error; null for a pipe or socket. */
   readonly outputs: readonly (string | null)[];
-  /** The files cgroup.procs of its cgroups. */
+  /** The paths of the `cgroup.procs` files of the process's cgroups. */
   readonly groups: readonly string[];
 };
 
 export type Daemon = {
   readonly id: ProcessId;
-  /** If this file exists, it is not started again. */
+  /** If this file exists, the daemon is not started again. */
   readonly resetFile?: string;
 } & (
   | {
-      /** Its service, after the sockets that would start it again. */
+      /** The daemon's systemd units: first the sockets that would activate it, then its service. */
       readonly units: readonly string[];
     }
   | { readonly launch: Launch }
 );
 
-/** Whoever reads a daemon's output through a pipe may be a supervisor, and starts it by then. */
+/**
+ * How long to wait before restarting a daemon whose output went to a pipe. The pipe's reader may be
+ * a supervisor, which will have restarted the daemon by then.
+ */
 const SUPERVISOR_WAIT_MS = 3000;
-/** dockerd refuses to start while they name a process, even one that has exited and is not reaped. */
+/** dockerd refuses to start while these files name an existing process, even a zombie. */
 const DOCKER_PID_FILES = ['/run/docker.pid', '/run/docker/containerd/containerd.pid'];
 
 export const systemctl = (...args: string[]): Promise<string> => runCommand('systemctl', args);
@@ -53,7 +56,10 @@ export async function unitOf(pid: number): Promise<string | undefined> {
   return Number(await propertyOf(unit, 'MainPID')) === pid ? unit : undefined;
 }
 
-/** Tells the lease's inverses that the node is being removed: its Skein would found a new cluster. */
+/**
+ * The file that tells the lease's undo commands that the node is being removed. They must not
+ * restart Skein then, because it would create a new cluster.
+ */
 export const resetFileOf = ({ directory }: FaultLease): string => `${directory}/node-reset`;
 
 /** As `describeDaemon`, for the node's own process. */
@@ -61,7 +67,10 @@ export async function describeSkein({ node, lease }: Preparation): Promise<Daemo
   return { ...(await describeDaemon(node)), resetFile: resetFileOf(lease) };
 }
 
-/** Rejects with prerequisite-missing if the process could not be started again. */
+/**
+ * Records how to restart the process `pid`. Rejects with prerequisite-missing if it cannot be
+ * restarted.
+ */
 export async function describeDaemon({
   pid,
   words,
@@ -95,7 +104,8 @@ export async function reviveDaemon(daemon: Daemon): Promise<void> {
   if (await isAlive(daemon.id)) return;
   if (daemon.resetFile !== undefined && existsSync(daemon.resetFile)) return;
   if ('units' in daemon) {
-    // Clears the count of starts, which docker.service limits. A unit that is not loaded has none.
+    // Reset the start count, which docker.service limits. This fails for a unit that is not loaded,
+    // which has no count to reset.
     await systemctl('reset-failed', ...daemon.units).catch(() => {});
     await systemctl('start', '--no-block', ...daemon.units);
     return;
@@ -122,7 +132,7 @@ async function launchOf(pid: number): Promise<Launch> {
   const variables = listOf(pid, 'environ').map((entry) => entry.split(/=(.*)/s, 2));
   const directory = await readlink(`/proc/${pid}/cwd`);
   return {
-    // An upgrade replaces the file.
+    // If an upgrade has replaced the executable, the kernel appends " (deleted)" to its path.
     program: (await readlink(`/proc/${pid}/exe`)).replace(/ \(deleted\)$/, ''),
     words: listOf(pid, 'cmdline'),
     title: titleOf(pid),
@@ -133,7 +143,7 @@ async function launchOf(pid: number): Promise<Launch> {
   };
 }
 
-/** Null unless the open file can be opened again by its name. */
+/** Returns the path of an open file, or null if the file cannot be opened again by that path. */
 async function pathOf(descriptor: string): Promise<string | null> {
   const path = await readlink(descriptor).catch(() => '');
   const [opened, named] = await Promise.all(
@@ -142,7 +152,10 @@ async function pathOf(descriptor: string): Promise<string | null> {
   return named && named.ino === opened?.ino && named.dev === opened.dev ? path : null;
 }
 
-/** For a line of /proc/PID/cgroup, with the hierarchies where systemd and Docker mount them. */
+/**
+ * Returns the `cgroup.procs` files for a line of /proc/PID/cgroup. Assumes that the hierarchies are
+ * mounted where systemd and Docker mount them.
+ */
 function procsFileOf(line: string): string[] {
   const [, controllers = '', path = ''] = /^\d+:(?:name=)?([^:]*):(.*)$/.exec(line) ?? [];
   const hierarchies = controllers === '' ? ['.', 'unified'] : [controllers];
@@ -150,7 +163,10 @@ function procsFileOf(line: string): string[] {
   return files.filter((file) => existsSync(file));
 }
 
-/** The matching processes of this pid and network namespace: not those of pods or of other labs. */
+/**
+ * Returns the matching processes in our own pid and network namespaces, which excludes the
+ * processes of pods and of other labs.
+ */
 async function ownProcesses(matches: (pid: number) => boolean): Promise<number[]> {
   const placeOf = async (pid: number | 'self') => {
     const links = ['pid', 'net'].map((name) => readlink(`/proc/${pid}/ns/${name}`).catch(() => ''));
@@ -180,7 +196,8 @@ async function startAs({ program, words, env, directory, outputs, groups }: Laun
   const child = spawn(program, args, { argv0, env, stdio, cwd: directory, detached: true });
   await once(child, 'spawn');
   child.unref();
-  // A cgroup that has vanished with its last process must not keep the daemon from running.
+  // Ignore failures: a cgroup may have vanished with its last process, and the daemon must run
+  // anyway.
   for (const file of groups) await writeFile(file, String(child.pid)).catch(() => {});
   await Promise.all(files.map((file) => file.close()));
 }

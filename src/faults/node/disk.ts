@@ -17,22 +17,30 @@ type Throttle = {
   readonly groups: readonly string[];
 };
 
-/** The writes of each cgroup so far. */
+/** The number of writes that each cgroup had made at `atMs`. */
 type Reading = { readonly atMs: number; readonly writes: readonly number[] };
 
 type Fill = { readonly percent: number; readonly directory: string };
 
 const CGROUPS = '/sys/fs/cgroup';
-/** A shell script, since the start of Node.js may wait for the throttled disk. */
+/**
+ * Lifts the limits. It is a shell script because starting Node.js may block on the throttled disk.
+ */
 const UNTHROTTLE = `device=$1; shift
 for group; do [ ! -e "$group/io.max" ] || echo "$device wiops=max" > "$group/io.max" || exit; done`;
-/** The kernel grants writes in slices of time, so a throttled cgroup can stay a little below its limit. */
+/**
+ * A cgroup that writes at this share of its limit counts as throttled. The kernel grants writes in
+ * time slices, so a throttled cgroup can stay a little below its limit.
+ */
 const AT_LIMIT_SHARE = 0.8;
-/** Over a shorter time, a single write would look like a high rate. */
+/**
+ * The shortest time over which a rate is computed. Over less, one write would look like a high
+ * rate.
+ */
 const SPAN_MS_MIN = 500;
 const BLOCK_BYTES = 4096;
 
-/** Files in use stay open here: the garbage collector would close them. */
+/** Keeps the filler files referenced, since the garbage collector would otherwise close them. */
 const fillers = new Set<FileHandle>();
 
 /** Limits each top-level cgroup: Skein, the pods, the other services, and logins. */
@@ -43,7 +51,7 @@ export const throttle: Action<{ readonly iops: number }, Throttle> = {
     const groups = entriesOf(CGROUPS)
       .map((name) => `${CGROUPS}/${name}`)
       .filter((group) => existsSync(`${group}/io.max`))
-      // An administrator's limit stays.
+      // Skip cgroups on which an administrator has already set a limit.
       .filter((group) => fieldOf(`${group}/io.max`, device, 'wiops') === 0);
     if (groups.length === 0) {
       const text = `slow-disk needs the io controller of cgroup v2, but no cgroup in ${CGROUPS} has io.max`;
@@ -65,8 +73,9 @@ export const throttle: Action<{ readonly iops: number }, Throttle> = {
 };
 
 /**
- * Returns a function that takes a reading and gives the counters. The kernel does not count the writes
- * that waited, so those of a cgroup that has written at its limit since the last reading stand for them.
+ * Returns a function that takes a reading and returns the counters. The kernel does not count the
+ * writes that had to wait. As an estimate, all writes of a cgroup count as slowed if it has written
+ * at its limit since the last reading.
  */
 export function writeCounter(iops: number, read: () => Reading): () => Evidence {
   const counters = { diskWritesSeen: 0, diskWritesSlowed: 0 };
@@ -84,7 +93,9 @@ export function writeCounter(iops: number, read: () => Reading): () => Evidence 
   };
 }
 
-/** The file has no name, so its space is free as soon as the stand-in ends, in whatever way. */
+/**
+ * Fills the disk with an unlinked file, so the space is freed however the stand-in process ends.
+ */
 export const fill: Action<{ readonly percent: number }, Fill> = {
   async prepare({ percent }, { node }) {
     await requireServiceOnMachine(node.pid);
@@ -98,11 +109,12 @@ export const fill: Action<{ readonly percent: number }, Fill> = {
     fillers.add(file);
     await unlink(path);
     const missingBytes = async () => {
-      // Root can also use the reserved blocks, which `bavail` leaves out.
+      // Use `bfree`: root can also use the reserved blocks, which `bavail` leaves out.
       const { bfree, blocks, bsize } = await statfs(directory);
       return Math.floor(bfree - blocks * (1 - percent / 100)) * bsize;
     };
-    // The file system keeps some of the free blocks for itself.
+    // The file system keeps some free blocks for itself, so halve the size when an allocation
+    // fails.
     for (let bytes = await missingBytes(); bytes >= BLOCK_BYTES; ) {
       if (!(await maybeGrow(file, bytes))) bytes = Math.floor(bytes / 2);
       bytes = Math.min(bytes, await missingBytes());
@@ -112,20 +124,23 @@ export const fill: Action<{ readonly percent: number }, Fill> = {
   },
 };
 
-/** False if there is no space. */
+/** Extends the file by `bytes`. Returns false if there is not enough space. */
 async function maybeGrow(file: FileHandle, bytes: number): Promise<boolean> {
   const range = [`--offset=${(await file.stat()).size}`, `--length=${bytes}`];
   try {
     await runCommand('fallocate', [...range, `/proc/${process.pid}/fd/${file.fd}`]);
     return true;
   } catch (error) {
-    // The program has one exit code for all errors, and the stand-in has no locale.
+    // Match the message, because fallocate has one exit code for all errors. The message is in
+    // English, since this process has no locale set.
     if (messageOf(error).includes('No space left')) return false;
     throw error;
   }
 }
 
-/** The kernel throttles whole disks, not partitions. */
+/**
+ * Returns `major:minor` of the directory's disk. The kernel throttles whole disks, not partitions.
+ */
 async function diskOf(directory: string): Promise<string> {
   const { dev } = await stat(directory, { bigint: true });
   const [major, minor] = [(dev >> 8n) & 0xfffn, (dev & 0xffn) | ((dev >> 12n) & 0xfff00n)];

@@ -1,4 +1,7 @@
-/** Cuts a node off from others, except for the stand-in's questions. */
+/**
+ * Cuts a node off from others, except for the requests with which the stand-in asks the API whether
+ * the fault is still wanted (confirm.ts).
+ */
 
 import { type HostPartition, partitionHost } from '../network/host-partition.ts';
 import { readCounters, renewNetworkFault } from '../network/tables.ts';

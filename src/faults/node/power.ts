@@ -20,7 +20,7 @@ export const power: Action<PowerRequest, PowerPlan> = {
   prepare: (request, { node }) => planRestart(request, node.pid),
   async strike(plan) {
     await restartHost(plan);
-    // The proof comes afterwards: the node has another boot id.
+    // No counters are needed: the node's new boot id proves the restart afterwards.
     return async () => ({});
   },
 };

@@ -30,7 +30,8 @@ export const kill: Action<ProcessRequest, Daemon> = {
   prepare: daemonOf,
   async strike(daemon) {
     await requireRunning(signalProcess(daemon.id, 'SIGKILL'));
-    // Before `RestartSec` has passed. A stop first would let the process end in good order.
+    // Stop the unit before `RestartSec` has passed, so that systemd does not restart it. Stopping
+    // it before the SIGKILL would let the process shut down cleanly.
     if ('units' in daemon) await systemctl('stop', '--no-block', ...daemon.units);
     const processesKilled = Number(await killProcess(daemon.id));
     return async () => ({ processesKilled });
@@ -42,7 +43,8 @@ export const pause: Action<ProcessRequest, Daemon> = {
   async prepare(request, preparation) {
     const daemon = await daemonOf(request, preparation);
     const { pid } = daemon.id;
-    // Holds even if `undo` cannot run, which needs Node.js and Skein's files.
+    // Also record a plain `kill -CONT`. It works even if the `undo` below cannot run, which needs
+    // Node.js and Skein's files.
     const undo = ['busybox', 'kill', '-CONT', String(pid)] as const;
     await preparation.lease.change({ name: 'resume', apply: ['true'], undo, process: pid });
     return daemon;
@@ -54,7 +56,7 @@ export const pause: Action<ProcessRequest, Daemon> = {
   undo: ({ id }) => resumeProcess(id),
 };
 
-/** It only stops the daemon: the lease ends then, and its inverse starts it. */
+/** `strike` only stops the daemon. The lease then ends, and `undo` starts the daemon again. */
 export const restart: Action<ProcessRequest, Daemon & { readonly marker: string }> = {
   async prepare(request, preparation) {
     const marker = `${preparation.lease.directory}/stopping`;
@@ -68,7 +70,7 @@ export const restart: Action<ProcessRequest, Daemon & { readonly marker: string 
     return async () => ({ processesRestarted: Number(isGone) });
   },
   async undo(daemon) {
-    // A process that is still stopping would pass for one that needs no start.
+    // Kill a process that is still stopping. `reviveDaemon` would see it running and not start it.
     if (existsSync(daemon.marker)) await killProcess(daemon.id);
     await reviveDaemon(daemon);
   },

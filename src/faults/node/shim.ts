@@ -1,4 +1,7 @@
-/** Faults of disk and clock on a lab host. They reach only its Skein process, through the shim. */
+/**
+ * Disk and clock faults on a lab host. They affect only the host's Skein process, through the lab's
+ * shim (src/lab/fault-shim.c).
+ */
 
 import {
   changeControlBlock,
@@ -11,7 +14,9 @@ import type { Action } from './action.ts';
 export type ShimRequest = {
   readonly controlBlock: string;
   readonly faults: Partial<HostFaults>;
-  /** The counter for the calls that the fault affects. A clock has none. */
+  /**
+   * The name of the counter for the system calls that the fault affects. A clock fault has none.
+   */
   readonly counter?: string;
 };
 

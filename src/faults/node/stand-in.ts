@@ -1,6 +1,7 @@
 /**
- * The program that carries out a fault of a node and keeps its lease, in place of the agent that the
- * fault takes away. Its argument is the lease's directory. It runs until the watchdog ends it.
+ * The stand-in: the program that injects a fault of a node and renews its lease. The node's agent
+ * cannot do that, because the fault may take Skein, its network or its disk away. Its argument is
+ * the lease's directory. It runs until the watchdog ends it.
  */
 
 import { setTimeout as delay } from 'node:timers/promises';
@@ -13,7 +14,10 @@ import { type Answer, confirm } from './confirm.ts';
 const CONFIRM_EVERY_MS = 2000;
 const HOLD_EVERY_MS = 500;
 const REPORT_POLL_MS = 50;
-/** A node that reaches no API directly, or a cluster without a quorum, shows no report. */
+/**
+ * Limits the wait for Skein's report. The report never shows up if the node reaches no API
+ * directly, or if the cluster has no quorum.
+ */
 const REPORT_WAIT_MS = 3000;
 
 const directory = process.argv[2] ?? '';
@@ -28,7 +32,10 @@ async function ask(): Promise<Answer> {
   return answer;
 }
 
-/** Skein must write that the fault is injected before the fault keeps it from that. */
+/**
+ * Waits until Skein has reported the fault as injected. Once the fault begins, Skein may be unable
+ * to.
+ */
 async function awaitReport(): Promise<void> {
   const untilMs = bootMs() + REPORT_WAIT_MS;
   while ((await ask()) !== 'reported' && bootMs() < untilMs) await delay(REPORT_POLL_MS);

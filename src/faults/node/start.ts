@@ -1,4 +1,7 @@
-/** Skein's part of a fault of its node: it records the inverses and starts the stand-in. */
+/**
+ * Skein's part in a fault of its own node: it records the undo commands, and starts the stand-in
+ * (stand-in.ts), which injects the fault.
+ */
 
 import { writeFile } from 'node:fs/promises';
 import { fileURLToPath } from 'node:url';
@@ -11,7 +14,10 @@ const STAND_IN = 'stand-in';
 const STAND_IN_PROGRAM = fileURLToPath(new URL('./stand-in.ts', import.meta.url));
 const UNDO_PROGRAM = fileURLToPath(new URL('./undo.ts', import.meta.url));
 
-/** Starts the fault, unless the lease has had it before. Rejects if it is impossible here. */
+/**
+ * Starts the fault, unless it was already started under this lease. Rejects if the fault is
+ * impossible on this node.
+ */
 export async function startNodeFault(
   fault: NodeFault,
   watch: Watch,
@@ -21,7 +27,8 @@ export async function startNodeFault(
   if ((await lease.names()).includes(STAND_IN)) return;
   const action = await loadAction(fault.action);
   const plan = await action.prepare(fault, preparation);
-  // Skein exits when it cannot write its log, and a lab host has no systemd to start it.
+  // Skein exits when it cannot write its log, and a lab host has no systemd to restart it. So the
+  // undo program must do that.
   const bystander = fault.action === 'shim' && (await describeSkein(preparation));
   const order: Order = { ...watch, action: fault.action, plan, ...(bystander && { bystander }) };
   await writeFile(orderFile(lease.directory), JSON.stringify(order), { mode: 0o600 });

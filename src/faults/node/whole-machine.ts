@@ -9,19 +9,19 @@ import { unitOf } from './daemon.ts';
 export const POWER_SWITCH = '/run/skein-lab-power';
 
 export type MachineFacts = {
-  /** As /proc/self/ns shows them; empty if they cannot be read. */
+  /** The link targets in /proc/self/ns; empty if they cannot be read. */
   readonly namespaces: Readonly<Record<'pid' | 'user' | 'net', string>>;
   readonly init: { readonly name: string; readonly net: string };
   readonly hasSystemd: boolean;
-  /** Files that only containers and lab hosts have. */
+  /** Those of MARKERS that exist. Only containers and lab hosts have these files. */
   readonly markers: readonly string[];
 };
 
-/** The kernel's first namespaces have fixed inode numbers (include/linux/proc_ns.h). */
+/** The kernel's initial namespaces have fixed inode numbers (include/linux/proc_ns.h). */
 const FIRST = { pid: 'pid:[4026531836]', user: 'user:[4026531837]' } as const;
 const MARKERS = [POWER_SWITCH, '/.dockerenv', '/run/.containerenv', '/run/systemd/container'];
 
-/** Returns the first doubt that this is a whole machine; undefined if there is none. Pure. */
+/** Returns the first reason to doubt that this is a whole machine, or undefined. Pure. */
 export function whyNoWholeMachine(facts: MachineFacts): string | undefined {
   const { namespaces, init, markers } = facts;
   if (markers.length > 0) return `it has ${markers[0]}`;
@@ -38,7 +38,10 @@ export function requireWholeMachine(): void {
   if (why !== undefined) throw refusal(why);
 }
 
-/** Also requires that `pid` is a service: a node that a test or a person has started is not. */
+/**
+ * Like `requireWholeMachine`, but `pid` must also be a systemd service. That excludes a node that a
+ * test or a person has started directly.
+ */
 export async function requireServiceOnMachine(pid: number): Promise<void> {
   requireWholeMachine();
   if ((await unitOf(pid)) === undefined) throw refusal('Skein is not a service of systemd');

@@ -8,7 +8,7 @@ import { SkeinError } from '../../lib/errors.ts';
 export type ContainerProcess = { readonly id: string; readonly pid: number };
 
 export type ContainerCgroup = {
-  /** Those of a v1 hierarchy; none for v2. */
+  /** The controllers of a cgroup v1 hierarchy; empty for v2. */
   readonly controllers: readonly string[];
   /** The directory that the runtime has made for the container. */
   readonly top: string;

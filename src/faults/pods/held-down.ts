@@ -1,6 +1,7 @@
 /**
- * Which pods a lease holds down, so that the pod agent reports them as not Ready and does not probe
- * them. It is a file for each sandbox, which vanishes with the lease once the pod runs again.
+ * Records which pods a fault's lease keeps failed ("held down"), so that the pod agent reports them
+ * as not Ready and does not probe them. The record is one file for each pod sandbox. The files are
+ * deleted with the lease's directory, once the pods run again.
  */
 
 import { existsSync, mkdirSync, rmSync, writeFileSync } from 'node:fs';
@@ -10,7 +11,7 @@ import type { FaultLease } from '../types.ts';
 
 type Place = Pick<FaultLease, 'directory'>;
 
-/** The ids of the sandboxes. */
+/** Returns the ids of the pod sandboxes that the lease holds down. */
 export const heldDown = ({ directory }: Place): string[] => entriesOf(join(directory, 'down'));
 
 export function setHeldDown({ directory }: Place, sandboxId: string, isDown: boolean): void {

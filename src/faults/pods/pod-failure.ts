@@ -20,14 +20,20 @@ export async function isFrozen(container: ContainerProcess): Promise<boolean> {
   return (await readFile(file, 'utf8')).trim() !== thawed;
 }
 
-/** True once a freeze has reached every process. One that is in a write first completes it. */
+/**
+ * True once a freeze has reached every process. A process in the middle of a write finishes it
+ * first.
+ */
 export async function hasStopped(container: ContainerProcess): Promise<boolean> {
   const { file, frozen } = await freezerOf(container);
   const state = frozen === 'FROZEN' ? file : join(dirname(file), 'cgroup.events');
   return /^(FROZEN|frozen 1)$/m.test(await readFile(state, 'utf8'));
 }
 
-/** Refuses what arrives in the network namespace of `pid`. The kernel would accept connections. */
+/**
+ * Returns a change that rejects incoming traffic in the network namespace of `pid`. Without it, the
+ * kernel would still accept connections for the frozen processes.
+ */
 export function refusing(name: string, leaseId: string, pid: number): Change {
   const table = `inet skein_failure_${leaseId}`;
   const nft = (script: string): Command => ['nsenter', `--net=/proc/${pid}/ns/net`, 'nft', script];

@@ -13,21 +13,29 @@ import type { FaultLease } from '../types.ts';
 import { type ContainerProcess, cgroupsOf, cgroupWith } from './container-cgroups.ts';
 
 export type Stress = {
-  /** Of the companion. */
+  /** The name under which the lease records the stress-ng process. */
   readonly name: string;
-  /** Checked arguments of stress-ng. */
+  /** The arguments of stress-ng, which the caller has validated. */
   readonly args: readonly string[];
-  /** Unless it is negative, the container's own is the least. */
+  /**
+   * The `oom_score_adj` of stress-ng. Unless negative, it is raised to at least the container's.
+   */
   readonly oomScoreAdj: number;
 };
 
 export type StressUsage = { readonly cpuSeconds: number; readonly memoryBytes: number };
 
-/** Not `nobody`, whose processes in pods the stressor could signal or trace. */
+/**
+ * The user id of stress-ng. Not `nobody`: stress-ng could then signal or trace the processes of
+ * pods that run as `nobody`.
+ */
 const USER = '2147480000';
 const TICKS_PER_SECOND = 100;
 
-/** $1 is the OOM score; then come files of cgroups, `--`, and the command. */
+/**
+ * Joins the cgroups and runs the command. Its arguments are the `oom_score_adj`, the `cgroup.procs`
+ * files, `--`, and the command.
+ */
 const ENTER_SCRIPT = `
 set -e
 busybox renice 0 -p $$
@@ -37,11 +45,11 @@ while [ "$1" != -- ]; do echo $$ > "$1"; shift; done
 shift
 exec "$@"`;
 
-/** Fails if another user has put something at $1. */
+/** Creates the directory $1 for USER. Fails if another user has already put something there. */
 const DIRECTORY_SCRIPT = `
 [ "$(stat -c %u "$1" 2> /dev/null)" = ${USER} ] || { mkdir -m 700 "$1" && chown -h ${USER} "$1"; }`;
 
-/** Starts it, unless it runs. It ends with the container. */
+/** Starts stress-ng, unless it already runs. It is killed when the container ends. */
 export async function startStress(
   lease: FaultLease,
   container: ContainerProcess,
@@ -66,7 +74,9 @@ export async function startStress(
   await lease.start({ name, command: ['busybox', 'sh', ...enter], process: container.pid });
 }
 
-/** What the processes of a group use in the container's cgroup. */
+/**
+ * Returns the CPU time and memory that the process group `group` uses in the container's cgroup.
+ */
 export async function stressUsage(
   container: ContainerProcess,
   group: number,
@@ -95,7 +105,10 @@ export async function memoryLimitOf(container: ContainerProcess): Promise<number
   return least;
 }
 
-/** stress-ng unlinks its files at once, so a power cut leaves only empty directories. */
+/**
+ * Creates the directory for disk stress. stress-ng unlinks its files at once, so a power cut leaves
+ * only empty directories behind.
+ */
 async function diskDirectory(lease: FaultLease): Promise<string> {
   const path = `/var/tmp/skein-stress-${lease.id}`;
   const undo = ['rm', '-rf', '--one-file-system', path] as const;

@@ -1,4 +1,7 @@
-/** Counters of a lease that are sums over pods or processes, and keep the parts of those that are gone. */
+/**
+ * Counters of a lease that are sums over pods or processes. The share of a pod or process stays in
+ * the sum after it is gone.
+ */
 
 import { existsSync, mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -7,7 +10,9 @@ import type { FaultLease } from '../types.ts';
 
 type Place = Pick<FaultLease, 'directory'>;
 
-/** Raises the share of `part`, which must be fit for a file's name, to `value`. */
+/**
+ * Raises the share of `part` in the counter `name` to `value`. `part` must be a valid file name.
+ */
 export function addToTally({ directory }: Place, name: string, part: string, value: number): void {
   const path = join(directory, name, part);
   if (!existsSync(join(directory, name))) mkdirSync(join(directory, name));

@@ -1,4 +1,7 @@
-/** Finds the processes and threads of containers. Synchronous, so only for companions. */
+/**
+ * Finds the processes and threads of containers. The calls block, so they are only for a fault's
+ * helper processes (companions), not for the node's own process.
+ */
 
 import { readdirSync, readFileSync, readlinkSync } from 'node:fs';
 import { parseProcessStat } from '../../lib/linux/process-stat.ts';
@@ -22,7 +25,7 @@ function mountNamespaceOf(pid: number): string | undefined {
   try {
     return readlinkSync(`/proc/${pid}/ns/mnt`);
   } catch {
-    // It has ended, or is hidden from us and so in no container.
+    // The process has ended, or we may not inspect it, in which case it is not in a container.
     return undefined;
   }
 }

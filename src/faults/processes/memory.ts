@@ -8,7 +8,10 @@ export interface Memory {
   write(address: number, bytes: Uint8Array): void;
 }
 
-/** Calls `use` with one address space: an exec meanwhile makes accesses fail or return nothing. */
+/**
+ * Calls `use` with access to the process's current address space. If the process calls exec
+ * meanwhile, accesses fail or return nothing.
+ */
 export function withMemory<T>(pid: number, use: (memory: Memory) => T): T {
   const fd = openSync(`/proc/${pid}/mem`, 'r+');
   try {

@@ -1,4 +1,7 @@
-/** The two files through which an injector and its companion talk, and the injector's end of them. */
+/**
+ * The two files through which the node's injector talks to the helper process (companion) of an
+ * IOChaos or TimeChaos, and the injector's side of that exchange.
+ */
 
 import { readFile, rename, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -8,7 +11,9 @@ export const REPORT_FILE = 'report.json';
 
 export type OrderedContainer = {
   readonly id: string;
-  /** Its first process. The start time tells it from a later one with the same pid. */
+  /**
+   * The container's first process. The start time distinguishes it from a later one with that pid.
+   */
   readonly pid: number;
   readonly startTime: string;
 };
@@ -18,12 +23,14 @@ export type Orders<Fault> = {
   readonly owner: string;
   readonly fault: Fault;
   readonly containers: readonly OrderedContainer[];
-  /** On the boot clock: the companion then ends by itself. */
+  /** The time on the boot clock at which the companion exits by itself. */
   readonly untilMs: number;
 };
 
 export type Report = {
-  /** On the boot clock: tells it from the last report of a companion that was killed. */
+  /**
+   * The time on the boot clock. It distinguishes a new report from one left by a killed companion.
+   */
   readonly atMs: number;
   readonly counters: Readonly<Record<string, number>>;
   /** By the id of each ordered container: why the fault does not hold there, or null if it does. */
@@ -36,13 +43,16 @@ export async function writeOrders<Fault>(directory: string, orders: Orders<Fault
   await rename(`${path}.new`, path);
 }
 
-/** Keeps the containers: by now another process may have the id of one that has ended. */
+/**
+ * Extends the deadline, and keeps the recorded containers as they are. Identifying them again would
+ * be unsafe: another process may by now have the pid of a container that has ended.
+ */
 export async function renewOrders(directory: string, untilMs: number): Promise<void> {
   const text = await readFile(join(directory, ORDERS_FILE), 'utf8');
   await writeOrders(directory, { ...(JSON.parse(text) as Orders<unknown>), untilMs });
 }
 
-/** Undefined until the companion has followed its first orders. */
+/** Returns the companion's report, or undefined until it has carried out its first orders. */
 export async function readReport(directory: string): Promise<Report | undefined> {
   const text = await readFile(join(directory, REPORT_FILE), 'utf8').catch(() => undefined);
   return text === undefined ? undefined : (JSON.parse(text) as Report);

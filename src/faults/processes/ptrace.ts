@@ -59,7 +59,9 @@ export function attach(tid: number, follow: boolean): boolean {
   );
 }
 
-/** 0 if nobody traces it; undefined if it has ended. */
+/**
+ * Returns the pid of the thread's tracer: 0 if there is none, undefined if the thread has ended.
+ */
 function tracerOf(tid: number): number | undefined {
   try {
     const text = readFileSync(`/proc/${tid}/status`, 'latin1');
@@ -90,7 +92,7 @@ export function nextStop(only = -1): Stop | undefined {
 
 const signalOf = (stop: Stop): number => (stop.kind === 'signal' ? stop.signal : 0);
 
-/** Lets the thread run to its next system call. One that SIGSTOP has stopped stays so. */
+/** Lets the thread run to its next system call. A thread that SIGSTOP has stopped stays stopped. */
 export function resume(stop: Stop): void {
   const request = stop.kind === 'job-control' ? REQUEST.listen : REQUEST.syscall;
   ptrace(request, stop.tid, 0, signalOf(stop));
@@ -110,17 +112,22 @@ export function syscallOf(tid: number): SyscallStop {
   return { kind: 'entry', number: info.readInt32LE(24), args };
 }
 
-/** At the entry of a system call: the kernel does not carry it out. */
+/**
+ * Makes the kernel skip the system call. Use it while the thread is stopped at the call's entry.
+ */
 export function cancelSyscall(tid: number): void {
   ptrace(REQUEST.pokeUser, tid, REGISTER.number, -1);
 }
 
-/** At the exit of a system call: it returns `result`. */
+/** Makes the system call return `result`. Use it while the thread is stopped at the call's exit. */
 export function setResult(tid: number, result: number): void {
   ptrace(REQUEST.pokeUser, tid, REGISTER.result, result);
 }
 
-/** A program expects the register to be as it was after the call. */
+/**
+ * Sets a system call's second argument. The caller must restore the old value at the call's exit,
+ * because programs expect the register to be unchanged.
+ */
 export function setSecondArgument(tid: number, value: number): void {
   ptrace(REQUEST.pokeUser, tid, REGISTER.secondArgument, value);
 }

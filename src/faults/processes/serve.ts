@@ -1,4 +1,7 @@
-/** The main loop of a companion, whose working directory is that of its lease. */
+/**
+ * The main loop of the helper process (companion) of an IOChaos or TimeChaos. Its working directory
+ * is that of its lease.
+ */
 
 import { readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { setPriority } from 'node:os';
@@ -18,16 +21,20 @@ import {
 const SCAN_MS = 250;
 
 export interface ProcessFault<Fault> {
-  /** Makes the fault hold in this process. Rejects with the reason if it cannot. */
+  /**
+   * Applies the fault to the process `pid`, or keeps it applied. Rejects with the reason if it
+   * cannot.
+   */
   hold(pid: number, orders: Orders<Fault>): Promise<void>;
   /**
-   * Ends the fault in all processes but those for which `hold` was called since the last call.
-   * `former` finds those of the containers that are no targets any more, also the newest.
+   * Ends the fault in every process for which `hold` has not been called since the previous
+   * `releaseOthers`. `former` returns the current processes of the containers that are no longer
+   * targets, including processes started since the last scan.
    */
   releaseOthers(former: () => readonly number[]): void | Promise<void>;
 }
 
-/** Adds to a counter of the report. */
+/** Adds one to a counter of the report. */
 export type Count = (counter: string) => void;
 
 /** Follows the orders until SIGTERM or their deadline; then releases every process, and exits. */
@@ -36,7 +43,7 @@ export async function serve<Fault>(
 ): Promise<never> {
   const ended = new AbortController();
   process.on('SIGTERM', () => ended.abort());
-  // It inherits the precedence of the node's process, and must have none over pods.
+  // Drop the OOM protection and CPU priority inherited from the node: pods must not rank lower.
   writeFileSync('/proc/self/oom_score_adj', '1000');
   setPriority(0);
   const counters = { ...(await readReport('.'))?.counters };
@@ -83,9 +90,13 @@ async function follow<Fault>(
   return problems;
 }
 
-/** Neither fault reaches a 32-bit program, while the shell that started it would be counted. */
+/**
+ * Throws for a 32-bit program, which neither IOChaos nor TimeChaos can affect. Otherwise the fault
+ * would seem to work, because the shell that started the program would be counted.
+ */
 function require64Bits(pid: number): void {
-  // With 64 bits these bytes are the upper half of a small type; with 32 they are its value.
+  // In a 64-bit auxv, bytes 4 to 7 are the upper half of the first entry's type, and so zero. In a
+  // 32-bit auxv they are the first entry's value.
   const bytes = unlessGone(() => readFileSync(`/proc/${pid}/auxv`))?.subarray(4, 8);
   if (bytes?.some((byte) => byte !== 0))
     throw new Error(
@@ -100,7 +111,7 @@ function processesIn(containers: readonly OrderedContainer[]): number[] {
     try {
       return processesOf(container);
     } catch {
-      // It was refused as a target.
+      // The same error made this container fail as a target, so there is nothing to release.
       return [];
     }
   });

@@ -14,9 +14,9 @@ import { type ProxyReport, parseReport } from './report.ts';
 
 /** A pod with a network namespace of its own. */
 export type PodNetwork = {
-  /** Letters and digits. It changes when the pod gets a new network. */
+  /** Consists of letters and digits. It changes when the pod gets a new network namespace. */
   readonly id: string;
-  /** A process that lives as long as that network. */
+  /** A process that lives as long as that network namespace. */
   readonly pid: number;
   readonly ips: readonly string[];
 };
@@ -25,7 +25,7 @@ export type ProxyPlan = {
   /** The path of a module that calls `becomeProxy`. */
   readonly program: string;
   readonly config: unknown;
-  /** Made in the pod before the proxy starts, and undone after it has ended. */
+  /** Changes that are made in the pod before the proxy starts, and undone after it has ended. */
   readonly changes?: readonly Omit<Change, 'process'>[];
   /** The sets and chains of the table. Rules that redirect must start with `WHILE_LEASED`. */
   rules(report: ProxyReport): string;
@@ -33,13 +33,13 @@ export type ProxyPlan = {
   finish?(report: ProxyReport): Promise<void>;
 };
 
-/** Matches until the lease's deadline. */
+/** An nftables condition that matches until the lease's deadline. */
 export const WHILE_LEASED = 'meta nfproto @lease';
 
 const NODE_FLAGS = ['--max-old-space-size=96', '--max-semi-space-size=2', '--v8-pool-size=1'];
 const START = { deadlineMs: 20_000, pollMs: 10 };
 
-/** Ends the proxies of all pods but these. */
+/** Ends the proxies of all pods whose id is not in `kept`. */
 export async function removeOtherProxies(
   lease: FaultLease,
   kept: readonly string[],
@@ -66,7 +66,10 @@ export async function ensureProxy(
   }
 }
 
-/** Extends the rules of these pods to the lease's deadline. Where that fails, `ensureProxy` starts anew. */
+/**
+ * Extends the rules of these pods to the lease's deadline. If that fails for a pod, the next
+ * `ensureProxy` sets its proxy up again.
+ */
 export async function renewProxies(lease: FaultLease, pods: readonly PodNetwork[]): Promise<void> {
   const set = `${tableOf(lease)} lease`;
   const renew = async (pod: PodNetwork) => {
@@ -81,7 +84,7 @@ export async function renewProxies(lease: FaultLease, pods: readonly PodNetwork[
   await Promise.all(pods.filter(({ id }) => existsSync(readyFile(lease, id))).map(renew));
 }
 
-/** The sums over all proxies that the lease has had. Rejects if one has died. */
+/** Sums the counters of all proxies that the lease has ever had. Rejects if a proxy has died. */
 export async function proxyCounters(lease: FaultLease): Promise<Record<string, number>> {
   const sums: Record<string, number> = {};
   for (const file of await readdir(lease.directory)) {
@@ -100,7 +103,10 @@ export function tableOf(lease: FaultLease): string {
   return `inet skein-chaos-${lease.id}`;
 }
 
-/** Runs a command in the pod's network and returns its output. Only for what needs no inverse. */
+/**
+ * Runs a command in the pod's network namespace and returns its output. The lease does not record
+ * the command, so use it only for what need not be undone.
+ */
 export function runInPod(pod: PodNetwork, command: Command, input = ''): Promise<string> {
   const [program, ...args] = inPod(pod, command);
   return runCommand(program, args, { input });
@@ -190,7 +196,9 @@ async function readReport(path: string): Promise<ProxyReport | undefined> {
   return parseReport(await readFile(path, 'utf8').catch(ifMissing('')));
 }
 
-/** A timeout of 0 would mean none. */
+/**
+ * Returns set elements that expire with the lease. The timeout is at least 1 s, as 0 means none.
+ */
 function timed(lease: FaultLease): string {
   const timeout = `timeout ${Math.max(1, Math.ceil(lease.remainingMs() / 1000))}s`;
   return `{ ipv4 ${timeout}, ipv6 ${timeout} }`;

@@ -11,7 +11,7 @@ import { FIRST_UID, SLOTS } from './slots.ts';
 export type ProxyProcess<Config, Counter extends string> = {
   readonly config: Config;
   count(counter: Counter): void;
-  /** Tells the starter that the proxy listens at these ports. */
+  /** Reports to the process that started the proxy that it listens on these ports. */
   announce(ports: readonly number[]): void;
 };
 
@@ -32,8 +32,9 @@ const FILE_BYTES_MAX = 1024 * 1024;
 const libc = koffi.load('libc.so.6');
 
 /**
- * Reads the files that the arguments name, takes a slot and gives up root. Nothing can be imported
- * afterwards. If no slot is free, it prints why and exits.
+ * Reads the configuration file and opens the report file that the arguments name, takes one of the
+ * pod's proxy slots, and gives up root. No module can be imported afterwards. If no slot is free,
+ * prints why and exits.
  */
 export async function becomeProxy<Config, Counter extends string>({
   kind,
@@ -47,7 +48,7 @@ export async function becomeProxy<Config, Counter extends string>({
   becomeUser(FIRST_UID + slot, capabilities);
   const counters: Record<string, number> = {};
   let report: ProxyReport | undefined;
-  // The text never gets shorter, so it can be written over the last one.
+  // The report never gets shorter, so it can overwrite the previous one without truncation.
   const write = () => report && writeSync(reportFile, JSON.stringify(report), 0);
   return {
     config,
@@ -77,10 +78,11 @@ async function takeSlot(kind: string): Promise<number> {
 }
 
 function limitResources(): void {
-  // It inherits the precedence of the node's process, and must have none over pods.
+  // Drop the OOM protection and CPU priority inherited from the node: pods must not rank lower.
   writeFileSync('/proc/self/oom_score_adj', '1000');
   setPriority(0);
-  // The limit also counts what V8 has reserved without using it, which depends on the architecture.
+  // RLIMIT_DATA also counts memory that V8 has reserved but not used. That amount depends on the
+  // architecture, so the limit is set relative to the current size.
   const [, reservedKiB] = /VmData:\s*(\d+)/.exec(readFileSync('/proc/self/status', 'utf8')) ?? [];
   const setLimit = libc.func('int setrlimit(int resource, void *limits)');
   for (const [resource, bytes] of [
@@ -92,7 +94,10 @@ function limitResources(): void {
   }
 }
 
-/** Capabilities belong to threads: the others lose all of theirs with root. */
+/**
+ * Switches to the user `id`. Capabilities are per thread: the main thread keeps `kept`, and all
+ * other threads lose every capability when root is given up.
+ */
 function becomeUser(id: number, kept: NonNullable<ProxyIdentity['capabilities']>): void {
   libc.func('int prctl(int option, unsigned long value)')(PR_SET_KEEPCAPS, 1);
   process.setgroups?.([]);

@@ -9,12 +9,15 @@ export type ProxyReport = Infer<typeof REPORT>;
 
 const REPORT = v.object({
   slot: v.pipe(amount, v.ltValue(SLOTS)),
-  // On the loopback address; their meaning and order depend on the kind of proxy.
+  // Ports on the loopback address. Their meaning and order depend on the kind of proxy.
   ports: v.array(v.pipe(v.number(), v.integer())),
   counters: recordOf(amount),
 });
 
-/** Undefined unless `text` is a report: its writer has no privileges, and its reader has all. */
+/**
+ * Returns undefined unless `text` is a valid report. Validation matters, because an unprivileged
+ * process writes the report and root reads it.
+ */
 export function parseReport(text: string): ProxyReport | undefined {
   try {
     const report: unknown = JSON.parse(text);

@@ -2,7 +2,9 @@
 
 import type { Attributes } from './fault.ts';
 
-/** The offset and the size of each field; the offsets of the times and of the mode. */
+/**
+ * For each structure: `[offset, size]` of the numeric fields, and the offsets of times and mode.
+ */
 const LAYOUTS = {
   stat: {
     numbers: {
@@ -30,7 +32,7 @@ const LAYOUTS = {
   },
 } as const;
 
-/** All of `struct stat`, and all of `struct statx` that is changed. */
+/** Covers all of `struct stat`, and the part of `struct statx` that is changed. */
 export const ATTRIBUTES_BYTES = 144;
 const TYPE_BITS = 0o170000;
 const PERMISSION_BITS = 0o7777;

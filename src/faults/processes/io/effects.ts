@@ -13,7 +13,9 @@ import { CLOSE, type Data, fileCall, IO_SUBMIT, type Operand } from './system-ca
 /** What the tracer does for a call: hold the thread before it, or call `atExit` after it. */
 export type Effect = { readonly delayMs?: number; readonly atExit?: (result: number) => void };
 
-/** The kinds of data that an action changes. The others hit every call. */
+/**
+ * The kinds of call data that an action changes. Actions that are not listed apply to every call.
+ */
 const CHANGED: Partial<Record<IoAction['kind'], readonly Data['kind'][]>> = {
   attrOverride: ['stat', 'statx'],
   mistake: ['read', 'readv', 'write'],
@@ -21,10 +23,13 @@ const CHANGED: Partial<Record<IoAction['kind'], readonly Data['kind'][]>> = {
 const IOVEC_BYTES = 16;
 /** Opens a file without access to its content. */
 const O_PATH = 0x200000;
-/** Only so much of the data of one call has mistakes, which bounds the companion's memory. */
+/** Only this many bytes of one call's data are corrupted, which bounds the tracer's memory. */
 const MISTAKEN_BYTES_MAX = 16 * 1024 * 1024;
 
-/** Returns the function for the entry of a call. It and `atExit` throw if the arguments are invalid. */
+/**
+ * Returns the function that decides the effect when a thread enters a system call. That function
+ * and `atExit` throw if the call's arguments are invalid.
+ */
 export function effectsOf(
   fault: IoFault,
   count: Count,
@@ -54,7 +59,7 @@ export function effectsOf(
     }
     if (action.kind === 'fault') {
       count('operationsFailed');
-      // close(2) gives the descriptor up even if it fails.
+      // Let close(2) run, because a real close releases the descriptor even when it fails.
       if (number !== CLOSE) cancelSyscall(caller.tid);
       return { atExit: () => setResult(caller.tid, -action.errno) };
     }
@@ -62,7 +67,10 @@ export function effectsOf(
   };
 }
 
-/** As the kernel does before a request that it refuses. The program's next call starts with that. */
+/**
+ * Shortens an io_submit to the `requests` before the first one that should fail, as the kernel does
+ * when it refuses a request. The program's next call then starts with the failing request.
+ */
 function submitOnly({ tid, args }: Caller, requests: number): Effect {
   setSecondArgument(tid, requests);
   return { atExit: () => setSecondArgument(tid, Number(args[1])) };
@@ -122,8 +130,9 @@ function vectorAt(memory: Memory, address: number, length: number) {
 }
 
 /**
- * Another thread may have put any file in the descriptor's place since the call. So the file is
- * written only if the thread itself has that very file open for writing.
+ * Writes the corrupted `parts` into the file after a write call. Another thread may have reused the
+ * descriptor for any other file since the call. So the file is written only if the traced thread
+ * itself has exactly that file open for writing.
  */
 function overwriteFile(call: Finished, offsetAt: number | undefined, parts: Parts): boolean {
   const descriptor = descriptorOf(call, 0);
@@ -139,7 +148,8 @@ function overwriteFile(call: Finished, offsetAt: number | undefined, parts: Part
     let start = given;
     if (given < 0) start = theirs.position - call.result;
     else if (isAppended) start = stat.size - call.result;
-    // The files of /proc have no size. This process's rights would count in a write to them.
+    // Write only within the file's size. That excludes the files of /proc, which have no size: a
+    // write to them would be checked against this process's privileges, not the container's.
     if (start < 0 || start + call.result > stat.size) return false;
     const file = openSync(`/proc/self/fd/${handle}`, constants.O_WRONLY);
     try {
@@ -158,7 +168,8 @@ function openFileOf(fdinfo: string) {
   const text = readFileSync(fdinfo, 'latin1');
   const field = (name: string): string =>
     new RegExp(`^${name}:\\s+(\\d+)`, 'm').exec(text)?.[1] ?? '';
-  // Kernels before 5.14 name no inode. Then no two identities are equal, and nothing is written.
+  // Kernels before 5.14 omit the inode. The path then takes its place, so that no two identities
+  // are equal and nothing is written.
   const identity = `${field('mnt_id')} ${field('ino') || fdinfo}`;
   return { identity, position: Number(field('pos')), flags: Number.parseInt(field('flags'), 8) };
 }

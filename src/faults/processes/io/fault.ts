@@ -36,9 +36,9 @@ export type IoFault = {
   readonly action: IoAction;
   /** An absolute path in the container, without a slash at its end. */
   readonly directory: string;
-  /** Empty: all of the directory. */
+  /** A glob pattern for the affected paths. Empty means everything in `directory`. */
   readonly pattern: string;
-  /** In lower case. */
+  /** The affected FUSE methods, in lower case. Empty means all. */
   readonly methods: readonly string[];
   readonly percent: number;
 };
@@ -66,7 +66,9 @@ export function pathMatcher({
   return (path) => isInside(path) && expression.matches(path);
 }
 
-/** In one call. Each costs the companion memory, which no limit of the pod counts. */
+/**
+ * The most corrupted parts in one call. Each costs the tracer memory, which no pod's limit covers.
+ */
 const OCCURRENCES_MAX = 1000;
 
 /** Returns the parts of `length` bytes that a mistake overwrites. `random` is like Math.random. */
@@ -79,7 +81,7 @@ export function mistakesIn(
   const byte = (): number => (filling === 'zero' ? 0 : upTo(256) - 1);
   const parts = [];
   const occurrences = upTo(Math.min(maxOccurrences, OCCURRENCES_MAX));
-  // No more bytes are made than the call has moved.
+  // In total, generate no more bytes than the call has read or written.
   for (let left = occurrences, budget = length; left > 0 && budget > 0; left--) {
     const offset = upTo(length) - 1;
     const size = upTo(Math.min(maxLength, length - offset, budget));

@@ -7,12 +7,13 @@ import { existsSync, lstatSync, readlinkSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
 import { unlessGone } from '../containers.ts';
 
-/** As in Linux. */
+/** The most symbolic links in one path, as in Linux. */
 const LINKS_MAX = 40;
 
 /**
- * Spells an absolute path of a thread as one below `directory`; undefined if it leads elsewhere. Its
- * last part is not followed, since a call may act on the link itself. Throws for an invalid path.
+ * Resolves the links in a thread's absolute path. If the result lies inside `directory`, returns it
+ * as a path that starts with `directory`; otherwise undefined. The last component is not followed,
+ * since a call may act on the link itself. Throws for an invalid path.
  */
 export function spelledBelow(tid: number, directory: string, path: string): string | undefined {
   const base = realPath(tid, directory);
@@ -24,12 +25,15 @@ export function spelledBelow(tid: number, directory: string, path: string): stri
 export function requireDirectory(pid: number, directory: string): void {
   const root = `/proc/${pid}/root`;
   if (existsSync(root + realPath(pid, directory))) return;
-  // A process that has ended, or is in a chroot, says nothing about its container.
+  // If the process has ended or is in a chroot, its view does not show what the container has.
   if (unlessGone(() => readlinkSync(root)) !== '/') return;
   throw new Error(`the container has no ${directory}: set volumePath to a volume's mountPath`);
 }
 
-/** Part by part, since the kernel would follow an absolute link from the node's root. */
+/**
+ * Resolves links one component at a time, inside the thread's root. The kernel would resolve an
+ * absolute link from the node's root instead.
+ */
 function realPath(tid: number, path: string): string {
   const parts = path.split('/');
   let real = '/';

@@ -1,4 +1,4 @@
-/** The companion of an IOChaos. */
+/** The helper process (companion) that carries out an IOChaos. */
 
 import { serve } from '../serve.ts';
 import type { IoFault } from './fault.ts';

@@ -12,7 +12,7 @@ const AT_FDCWD = -100;
 const PATH_MAX = 4096;
 /** Offsets in `struct iocb`. */
 const IOCB = { opcode: 16, descriptor: 20, end: 24 } as const;
-/** Of one io_submit; further requests pass. It bounds the companion's work for a call. */
+/** The most requests of one io_submit that are examined, to bound the work. Further ones pass. */
 const REQUESTS_MAX = 4096;
 
 export const descriptorOf = ({ args }: Caller, position: number): number =>

@@ -1,6 +1,8 @@
-/** The system calls of x86-64 that act on files, as the methods of FUSE that IOChaos names. Pure. */
+/**
+ * Maps the x86-64 system calls that act on files to the FUSE method names that IOChaos uses. Pure.
+ */
 
-/** A file as a call names it, by the positions of its arguments. */
+/** A file that a system call names. `fd` and `path` are indexes into the call's arguments. */
 export type Operand = {
   readonly methods: readonly string[];
   /** The file's descriptor; with `path`, that of the directory from which the path starts. */
@@ -8,10 +10,10 @@ export type Operand = {
   readonly path?: number;
 };
 
-/** Where a call's data are, by the positions of its arguments. */
+/** Where a call's data is. `buffer` and `offset` are indexes into the call's arguments. */
 export type Data =
   | { readonly kind: 'read' | 'readv' | 'stat' | 'statx'; readonly buffer: number }
-  /** Without `offset`, the data end at the file's position. */
+  /** A write without an `offset` argument ends at the file position after the call. */
   | { readonly kind: 'write'; readonly offset?: number };
 
 export type FileCall = { readonly operands: readonly Operand[]; readonly data?: Data };
@@ -103,10 +105,13 @@ const ROWS: readonly (readonly [number[], string, FileCall | ((args: Args) => Fi
 const CALLS = new Map(ROWS.flatMap(([numbers, , call]) => numbers.map((number) => [number, call])));
 
 export const CLOSE = 3;
-/** It names its files in memory, not in its arguments. */
+/** io_submit is not in ROWS: it names its files in structures in memory, not in its arguments. */
 export const IO_SUBMIT = 209;
 
-/** By IOCB_CMD_*: the operand of a request of io_submit, with its descriptor as the one argument. */
+/**
+ * The operand of an io_submit request, by opcode (IOCB_CMD_*). The request is treated as a call
+ * whose only argument is its descriptor.
+ */
 export const SUBMITTED: Readonly<Record<number, Operand>> = {
   0: byFd('read'),
   1: byFd('write'),
@@ -116,7 +121,7 @@ export const SUBMITTED: Readonly<Record<number, Operand>> = {
   8: byFd('write'),
 };
 
-/** The methods that a call on the descriptor of a directory is, in place of those of a file. */
+/** The method that replaces a file's method when the descriptor is a directory. */
 export const ON_DIRECTORY: Readonly<Record<string, string>> = {
   fsync: 'fsyncdir',
   flush: 'releasedir',

@@ -8,19 +8,21 @@ import { type Effect, effectsOf } from './effects.ts';
 import type { IoFault } from './fault.ts';
 import { requireDirectory } from './links.ts';
 
-/** After so long with one stop after another, timers get their turn. */
+/**
+ * After handling stops for this long without a break, yield to the event loop so that timers run.
+ */
 const TURN_MS = 2;
-/** How long the end waits for calls whose results are still to be set. */
+/** When threads are released, how long to wait for calls whose results still have to be set. */
 const DRAIN_MS = 100;
 
 export class Tracer implements ProcessFault<IoFault> {
   readonly #effectOf: ReturnType<typeof effectsOf>;
   readonly #traced = new Set<number>();
   readonly #held = new Set<number>();
-  /** Threads that are let go at their next stop. */
+  /** Threads that will be detached at their next stop. */
   readonly #leaving = new Set<number>();
   readonly #atExit = new Map<number, Required<Effect>['atExit']>();
-  /** Threads whose calls wait. */
+  /** Threads whose system call is being delayed. */
   readonly #delayed = new Map<number, { readonly stop: Stop; readonly timer: NodeJS.Timeout }>();
 
   constructor(fault: IoFault, count: Count) {
@@ -34,7 +36,8 @@ export class Tracer implements ProcessFault<IoFault> {
       this.#leaving.delete(tid);
       if (!this.#traced.has(tid) && attach(tid, true)) this.#traced.add(tid);
     }
-    // Last, so that a directory which the program makes later is hit from its first use.
+    // Check this only after attaching. If the program creates the directory later, the fault then
+    // applies from its first use.
     requireDirectory(pid, fault.directory);
   }
 
@@ -74,7 +77,7 @@ export class Tracer implements ProcessFault<IoFault> {
     else this.#delayed.set(tid, { stop, timer: setTimeout(() => this.#goOn(stop), delayMs) });
   }
 
-  /** Returns the time for which the thread is held, if any. */
+  /** Handles a stop at a system call. Returns how long to delay the thread, if at all. */
   #atSyscall(tid: number): number | undefined {
     const call = syscallOf(tid);
     const atExit = this.#atExit.get(tid);
@@ -86,7 +89,7 @@ export class Tracer implements ProcessFault<IoFault> {
       if (effect?.atExit) this.#atExit.set(tid, effect.atExit);
       return effect?.delayMs;
     } catch {
-      // The call has a bad descriptor or address, for which the kernel has its own error.
+      // The call has a bad descriptor or address. Let it run: the kernel returns its own error.
       return undefined;
     }
   }

@@ -1,4 +1,4 @@
-/** The companion of a TimeChaos. */
+/** The helper process (companion) that carries out a TimeChaos. */
 
 import { serve } from '../serve.ts';
 import type { TimeFault } from './patch.ts';

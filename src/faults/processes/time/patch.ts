@@ -1,7 +1,7 @@
 /** The bytes that shift a process' clocks, and where they go in its vDSO. Pure. */
 
 export type TimeFault = {
-  /** The offset is their sum, and `nanoseconds` is from 0 to 999,999,999. */
+  /** The clock offset is `seconds` plus `nanoseconds`, which is from 0 to 999,999,999. */
   readonly seconds: number;
   readonly nanoseconds: number;
   /** The ids of the clocks, as in clock_gettime(2). */
@@ -20,7 +20,7 @@ export type Patch = {
 };
 
 export const PARAMETERS_BYTES = 32;
-/** shift.s after its parameters, assembled. */
+/** The machine code of shift.s, without the parameters at its start. */
 export const CODE = Buffer.from(
   [
     'b8e40000000f0585c0756083ff1f775b8b0dceffffff0fa3f973504989f04883ec10bf070000004889e6b8e4',
@@ -33,14 +33,16 @@ export const CODE = Buffer.from(
 );
 /** The offsets of the labels in shift.s. */
 export const ENTRIES = { clock_gettime: 0x20, gettimeofday: 0x9f, time: 0xc8 } as const;
-/** The part at the end of the vDSO that is taken. */
+/** The number of bytes at the end of the vDSO that the parameters and the code occupy. */
 const TAKEN_BYTES = 256;
 const JUMP = { opcode: 0xe9, bytes: 5 } as const;
 const PT_LOAD = 1;
 const SHT_DYNSYM = 11;
 const SYMBOL_BYTES = 24;
 
-/** Plans the patch of `vdso`, a whole mapping. Throws if this kernel's has no room for it. */
+/**
+ * Plans the patch of `vdso`, the whole mapping. Throws if this kernel's vDSO has no room for it.
+ */
 export function planPatch(vdso: Buffer): Patch {
   const parametersOffset = vdso.length - TAKEN_BYTES;
   if (loadedBytes(vdso) > parametersOffset)
@@ -78,14 +80,17 @@ export function decodeClaim(parameters: Buffer): Claim {
 
 const wordAt = (bytes: Buffer, offset: number): number => Number(bytes.readBigInt64LE(offset));
 
-/** The entries of one of the two tables of an ELF file, by the offsets of its fields in the header. */
+/**
+ * Returns the entries of an ELF file's program or section header table. `startField` and
+ * `sizeField` are the offsets in the ELF header of the table's start and of its entry size.
+ */
 function tableOf(elf: Buffer, startField: number, sizeField: number): Buffer[] {
   const [start, size] = [wordAt(elf, startField), elf.readUInt16LE(sizeField)];
   const length = elf.readUInt16LE(sizeField + 2);
   return Array.from({ length }, (_, index) => elf.subarray(start + index * size));
 }
 
-/** Programs read nothing beyond this. */
+/** Returns where the loadable segments end. Programs read nothing beyond that offset. */
 function loadedBytes(elf: Buffer): number {
   const loaded = tableOf(elf, 32, 54).filter((segment) => segment.readUInt32LE(0) === PT_LOAD);
   return Math.max(...loaded.map((segment) => wordAt(segment, 8) + wordAt(segment, 32)));

@@ -18,17 +18,20 @@ import {
 import { whileStopped } from './stopped.ts';
 
 const AT_SYSINFO_EHDR = 33n;
-/** The ELF header, which tells the vDSO of a 64-bit program from any other memory. */
+/** The size of the ELF header. Comparing it with ours shows whether memory is a 64-bit vDSO. */
 const HEADER_BYTES = 64;
 
-/** The vDSO of one process, by offsets. `abandoned`: patched, but past the deadline. */
+/**
+ * The vDSO of one process, accessed by offset. It is `ours` if this lease has patched it, `taken`
+ * if another lease has, and `abandoned` if that other lease's deadline has passed.
+ */
 type Vdso = Memory & {
   readonly address: number;
   readonly state: 'original' | 'ours' | 'taken' | 'abandoned';
 };
 
 export class Shifter implements ProcessFault<TimeFault> {
-  /** This process' own vDSO, which is that of every 64-bit program. */
+  /** A copy of this process's own vDSO, which is the same in every 64-bit program. */
   readonly #image = ownVdso();
   readonly #fault: TimeFault;
   readonly #owner: number;
@@ -62,10 +65,11 @@ export class Shifter implements ProcessFault<TimeFault> {
     const others = [...this.#shifted.difference(this.#held)];
     this.#shifted = this.#held;
     this.#held = new Set();
-    // This ends the shift. The rest only gives the process its fast clock back.
+    // Setting the deadline to 0 ends the shift. Removing the jumps below only restores the speed of
+    // the original clock functions.
     const end = (pid: number) => this.#ifOurs(pid, (vdso) => this.#claim(vdso, 0));
     const ended = others.filter(end);
-    // Children that were forked since the last scan have inherited it.
+    // Children that were forked since the last scan have inherited the patch.
     ended.push(...former().filter((pid) => !others.includes(pid) && end(pid)));
     const restore = (vdso: Vdso): void => {
       for (const { offset, original } of this.#planned().jumps) vdso.write(offset, original);
@@ -80,7 +84,10 @@ export class Shifter implements ProcessFault<TimeFault> {
     return this.#patch;
   }
 
-  /** Leaves it to the next round if a thread is within the bytes that a jump replaces. */
+  /**
+   * Writes the patch. If a thread is executing the bytes that a jump would replace, does nothing;
+   * the next scan tries again.
+   */
   #install(vdso: Vdso, pointers: readonly number[], deadlineSeconds: number): void {
     const { code, jumps } = this.#planned();
     const offsets = pointers.map((pointer) => pointer - vdso.address);
@@ -98,7 +105,10 @@ export class Shifter implements ProcessFault<TimeFault> {
     vdso.write(this.#planned().parametersOffset, parameters);
   }
 
-  /** Never throws: a process that has unmapped its vDSO must not keep the others shifted. */
+  /**
+   * Calls `change` if this lease has patched the vDSO, and returns whether it did. Never throws: a
+   * process that has unmapped its vDSO must not keep the others from being restored.
+   */
   #ifOurs(pid: number, change: (vdso: Vdso) => void): boolean {
     try {
       const changed = this.#withVdso(pid, (vdso) => {
@@ -111,7 +121,10 @@ export class Shifter implements ProcessFault<TimeFault> {
     }
   }
 
-  /** Undefined if the process has ended, or has no vDSO like ours. */
+  /**
+   * Calls `use` with the process's vDSO. Undefined if the process has ended or has no vDSO like
+   * ours.
+   */
   #withVdso<T>(pid: number, use: (vdso: Vdso) => T): T | undefined {
     return unlessGone(() =>
       withMemory(pid, (memory) => {

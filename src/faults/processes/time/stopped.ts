@@ -6,11 +6,11 @@ import { backoffMs } from '../../../lib/backoff.ts';
 import { threadsOf, unlessGone } from '../containers.ts';
 import { attach, detach, nextStop, type Stop } from '../ptrace.ts';
 
-/** A thread that is frozen, or waits for a disk, does not stop. */
+/** Limits the wait, because a thread that is frozen or waits for a disk does not stop. */
 const STOP_DEADLINE_MS = 200;
 const POLL_BACKOFF = { initialMs: 1, maxMs: 50 };
 
-/** Threads that were asked to stop, and are let go when they have. */
+/** Threads that were asked to stop and are still attached. Each is detached once it has stopped. */
 const asked = new Set<number>();
 
 /** Calls `work` with the threads' instruction pointers. Returns false if they did not all stop. */
@@ -22,7 +22,7 @@ export async function whileStopped(
   const stops = new Map<number, Promise<Stop>>();
   const late = delay(STOP_DEADLINE_MS, 'late' as const);
   try {
-    // Until it has stopped, a thread may start another.
+    // Repeat until no new thread appears: a thread may start another before it stops.
     for (let known = -1; known < stops.size; ) {
       known = stops.size;
       for (const tid of threadsOf(pid)) {
