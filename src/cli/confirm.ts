@@ -4,7 +4,7 @@ import { SkeinError } from '../lib/errors.ts';
 import { sayAside } from './output.ts';
 
 /**
- * Asks for confirmation before data is deleted; callers skip it for `--yes`. Prints the
+ * Asks for confirmation before a step that can lose data; callers skip it for `--yes`. Prints the
  * consequences, and rejects with aborted unless the user types yes at a terminal.
  */
 export async function askToGoOn(consequences: readonly string[]): Promise<void> {

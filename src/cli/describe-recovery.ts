@@ -4,8 +4,8 @@ import type { RecoveryPlan } from '../recovery/recover.ts';
 import type { DataDirReport } from '../recovery/verify.ts';
 
 /**
- * Printed whenever a witness votes, even if it did not answer: a running witness behind NAT never
- * answers the check.
+ * Printed whenever a witness is a voter, even if it seems to be down. `skein recover` checks which
+ * members still answer, but a witness behind NAT never does, even while it runs.
  */
 const WITNESS_CAUTION =
   'If the witness still runs, start this node instead: it may have writes that this node lacks.';

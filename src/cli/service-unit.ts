@@ -15,14 +15,15 @@ import {
 
 /** The path of this `skein` program. */
 export const PROGRAM = fileURLToPath(new URL('../../scripts/skein', import.meta.url));
-/** The path of the `skein` program in the Debian package. */
+/** The path of the `skein` program in the Debian package and the rpm. */
 export const PACKAGED_PROGRAM = '/usr/lib/skein/scripts/skein';
 /** Holds the token while `skein join` waits for the service. */
 export const JOIN_TOKEN_FILE = '/run/skein-join-token';
 
 /**
- * True if `skein up` starts a service by default: only the Debian package does, with systemd, and
- * only at a terminal. A script that starts a node expects the node to be its child process.
+ * True if `skein up` starts a service by default. It does so only if it was installed from the
+ * Debian package or the rpm, the machine has systemd, and it runs at a terminal. A script that
+ * starts a node expects the node to be its child process.
  */
 export function isServiceDefault(): boolean {
   return PROGRAM === PACKAGED_PROGRAM && hasSystemd() && [0, 1, 2].every(isatty);

@@ -10,8 +10,8 @@ export type CheckedStatus = NodeStatusReport &
   Pick<Overview, 'unobserved'> & { readonly outages?: readonly string[] };
 
 /**
- * The check that warns if the node may not raise its own process priority. That may never have any
- * effect, so the warning does not count as a fault.
+ * The check that warns if the node could not raise its own priority for CPU and memory. This only
+ * matters if the machine runs short of them, so the warning does not count as a fault.
  */
 const HARMLESS_CHECK = 'priority';
 const CUT_OFF = 'this worker reaches no replica with a quorum';

@@ -19,8 +19,8 @@ import type { NodeConfig } from '../settings/settings.ts';
 import { programName, sayAside } from './output.ts';
 
 /**
- * How long to wait for Ready. The wait is short, because a node without a quorum or without Docker
- * keeps running but may not become Ready for a long time.
+ * When to stop waiting for Ready. These limits are shorter than those for the node's start, because
+ * a node without a quorum or without Docker keeps running but may not become Ready for a long time.
  */
 const READY_PATIENCE: Patience = { quietMs: 15_000, stepMsMax: 300_000 };
 /**

@@ -30,8 +30,9 @@ export const LAUNCHER = fileURLToPath(new URL('../../scripts/skein', import.meta
  */
 export const MERGED = ['/', '/opt', '/srv', '/mnt', '/media'];
 /**
- * A host does not see the machine's contents of these directories, apart from the writable paths
- * below them. The entries in /opt are hidden because nodes and add-ons write to them.
+ * These directories of the machine are not passed on to a host, apart from the writable paths below
+ * them. host-root.ts sets up what a host needs in /dev, /etc, /proc and /sys. The entries in /opt
+ * are hidden because nodes and add-ons write to them.
  */
 const HIDDEN = [
   ...['/dev', '/etc', '/lost+found', '/proc', '/run', '/sys', '/var'],

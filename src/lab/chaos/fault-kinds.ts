@@ -103,8 +103,8 @@ async function removeAndJoin({ cluster, affected, victim, other }: FaultScene): 
 }
 
 /**
- * Makes the removed witness delete its site (its record of the cluster), and stops it. The lab has
- * a witness without a site join again at its next start.
+ * Makes the removed witness delete its site (its record of the cluster), and stops it. When the lab
+ * next starts the witness, it finds no site and runs `skein join` again.
  */
 async function forgetSite(cluster: LabCluster, host: string): Promise<void> {
   const site = await waitUntil('the witness to end its site', async () => {

@@ -1,6 +1,7 @@
 /**
  * Filters the objects that go into a hollow worker's local copy of the store. It drops objects that
- * all workers receive but never read, which a thousand copies would otherwise each hold.
+ * every worker receives but a hollow worker never reads, such as Services. Otherwise each of a
+ * thousand copies would hold them.
  */
 
 import { crc32c } from '../../lib/crc32c.ts';
