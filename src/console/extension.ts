@@ -4,9 +4,9 @@ import type { ComponentType } from 'preact';
 import type { KubeObject, ObjectRef } from './api/types.ts';
 import type { IconName } from './ui/icon.tsx';
 
-/** A page that belongs to no kind. */
+/** A page that is neither the table of a kind nor the page of an object. */
 export type PageEntry = {
-  /** Its name in the address. */
+  /** The page's name in the URL. */
   readonly name: string;
   readonly View: ComponentType;
   /** Present for the pages that the navigation and the palette offer. */
@@ -15,21 +15,24 @@ export type PageEntry = {
   useIsOffered?(): boolean;
 };
 
-/** A part of the first tab of some objects. */
+/** A section that a feature adds to the Summary tab of some objects. */
 export type SummaryPart = {
-  /** `kind` has the group: `Site.skein.io`. */
+  /** Whether to show the section for this object. `kind` includes the group: `Site.skein.io`. */
   isFor(kind: string, object: KubeObject): boolean;
   /** Above or below the facts and labels. */
   readonly place: 'above' | 'below';
   readonly View: ComponentType<{ readonly object: KubeObject }>;
 };
 
-/** A tab of some objects. It is also shown for one that does not exist. */
+/**
+ * A tab that a feature adds to the page of some objects. It is shown even if the object does not
+ * exist.
+ */
 export type TabEntry = {
-  /** Its name in the address. */
+  /** The tab's name in the URL. */
   readonly id: string;
   readonly label: string;
-  /** `kind` has the group: `Job.batch`. */
+  /** Whether objects of this kind get the tab. `kind` includes the group: `Job.batch`. */
   isFor(kind: string): boolean;
   readonly View: ComponentType<{ readonly subject: ObjectRef }>;
 };

@@ -1,4 +1,4 @@
-/** Starts the console: the session first, since a login arrives in the address. */
+/** Starts the console. The session starts before the router, since the URL may contain a login. */
 
 import './ui/theme.css';
 import './ui/base.css';

@@ -17,7 +17,10 @@ const ANSWERS_MAX = 500;
 
 const answers = new Map<string, { readonly atMs: number; readonly allowed: Promise<boolean> }>();
 
-/** True also if the review fails: the request itself will then say what is wrong. */
+/**
+ * Whether the user may do this. Also true if the access review fails: the real request will then
+ * show what is wrong.
+ */
 function can(verb: string, target: Target, subresource?: string): Promise<boolean> {
   const kind = kindOf(target);
   if (kind === undefined) return Promise.resolve(false);
@@ -49,7 +52,7 @@ function can(verb: string, target: Target, subresource?: string): Promise<boolea
   return allowed;
 }
 
-/** Whether the user may; undefined until the answer is there. */
+/** Whether the user may do `verb` on the target; undefined until the API has answered. */
 export function useCan(verb: string, target: Target, subresource?: string): boolean | undefined {
   const { apiVersion, namespace, name } = target;
   const plural = kindOf(target)?.plural;

@@ -13,7 +13,7 @@ type Resource = {
 
 type Group = {
   readonly metadata?: { readonly name?: string };
-  /** The highest priority first. */
+  /** Ordered by priority, the highest first. */
   readonly versions?: readonly { readonly version: string; readonly resources?: Resource[] }[];
 };
 

@@ -9,10 +9,12 @@ export type Status = {
   readonly details?: { readonly causes?: readonly Cause[] };
 };
 
-/** A body that is no Status may be a whole page of some proxy. */
+/** Limits the message taken from a body that is not a Status, which may be a proxy's whole page. */
 const TEXT_LENGTH_MAX = 500;
 
-/** An answer that is not a success. A failure of the network is a TypeError, as `fetch` throws it. */
+/**
+ * An error response of the API. Network failures are TypeErrors instead, as `fetch` throws them.
+ */
 export class ApiError extends Error {
   readonly code: number;
   readonly reason: string;

@@ -9,7 +9,10 @@ import { server } from '../session/index.ts';
 import { ApiError } from './errors.ts';
 import type { Live } from './types.ts';
 
-/** Makes a feed. It calls `changed` as often as it likes; `read` is called once for a batch. */
+/**
+ * Creates a feed. The feed may call `changed` as often as it likes; changes are batched, and `read`
+ * is called once per batch.
+ */
 export type OpenFeed<T> = (changed: () => void) => {
   readonly run: (signal: AbortSignal) => Promise<void>;
   readonly read: () => Live<T>;
@@ -17,9 +20,15 @@ export type OpenFeed<T> = (changed: () => void) => {
 
 type Shared<T> = { readonly state: Signal<Live<T>>; users: number; stop?: () => void };
 
-/** A glance at another tab should not cost a reconnection. */
+/**
+ * Feeds pause after the tab has been hidden this long. A glance at another tab costs no
+ * reconnection.
+ */
 const HIDDEN_MS_MAX = 10_000;
-/** Sorting 10,000 rows takes most of a frame, so a busy cluster must leave frames for scrolling. */
+/**
+ * The least time between two updates of a feed. Sorting 10,000 rows takes most of a frame, and even
+ * in a busy cluster some frames must be left for scrolling.
+ */
 const PUBLISH_PAUSE_MS = 100;
 const LOADING = { data: undefined, error: undefined, loading: true };
 const IDLE = { ...LOADING, loading: false };
@@ -29,7 +38,7 @@ const paused = signal(false);
 const origin = computed(() => server.value.origin);
 const unreachable = signal<ReadonlySet<string>>(new Set());
 
-/** Whether what the page shows follows the cluster. */
+/** Whether the page's data is live, paused, or waiting for a reconnection. */
 export const connection = computed(() => {
   if (paused.value) return 'paused';
   return server.value.state === 'searching' || unreachable.value.size > 0 ? 'reconnecting' : 'live';
@@ -44,7 +53,10 @@ function followVisibility(): void {
 document.addEventListener('visibilitychange', followVisibility);
 followVisibility();
 
-/** The state of the feed with this key, which must cover all that `open` depends on. */
+/**
+ * Returns the state of the feed with this key. The key must include every value that `open` depends
+ * on.
+ */
 export function useFeed<T>(key: string | undefined, open: OpenFeed<T>): Live<T> {
   const shared = useMemo(() => {
     if (key === undefined) return undefined;

@@ -22,7 +22,7 @@ export async function* lines(response: Response): AsyncGenerator<string> {
     }
     if (rest !== '') yield rest;
   } finally {
-    // Cancelling a stream that has failed rejects with the error that is already on its way.
+    // If the stream has failed, `cancel` rejects with the error that is already being thrown.
     reader.cancel().catch(() => {});
   }
 }

@@ -12,7 +12,7 @@ import type { KubeObject, Live, Metadata, ObjectRef, Selection } from './types.t
 
 type Named = { readonly metadata: Metadata };
 
-/** For a user who may get an object but not list or watch it. */
+/** The polling interval for a user who may get an object but not list or watch it. */
 const GET_AGAIN_MS = 5_000;
 /** The longest delay that `setTimeout` takes. */
 const NEVER_MS = 2 ** 31 - 1;

@@ -30,7 +30,9 @@ export type Source<T> = {
 /** The first page is small so that rows appear soon. */
 const FIRST_PAGE_SIZE = 500;
 const PAGE_SIZE = 2_500;
-/** For kinds that have no watch, such as PodMetrics, and users who may only list. */
+/**
+ * The polling interval for kinds without a watch, such as PodMetrics, and users who may only list.
+ */
 const RELIST_MS = 15_000;
 
 export class Reflector<T extends Item> {
@@ -75,7 +77,8 @@ export class Reflector<T extends Item> {
       signal.throwIfAborted();
       for (const item of this.#source.itemsOf(page)) items.set(keyOf(item), item);
       const next = page.metadata?.continue;
-      // A second list replaces the first only when it is whole, so that no row flickers.
+      // Show the first list page by page. A later list replaces it only once it is complete, so
+      // that no row flickers.
       if (!next || !this.synced) {
         this.items = items;
         this.synced = !next;

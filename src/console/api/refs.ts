@@ -28,6 +28,6 @@ export function withQuery(path: string, query: Query = {}): string {
 export function titleOf({ kind, plural }: Pick<Kind, 'kind' | 'plural'>): string {
   let shared = 0;
   while (shared < kind.length && kind[shared]?.toLowerCase() === plural[shared]) shared++;
-  // The kind PodMetrics has the plural `pods`.
+  // If the plural hardly resembles the kind, use the kind: PodMetrics has the plural `pods`.
   return shared < kind.length - 2 ? kind : kind.slice(0, shared) + plural.slice(shared);
 }

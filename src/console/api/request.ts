@@ -22,7 +22,7 @@ type RequestOptions = {
 
 let warn: (text: string) => void = () => {};
 
-/** Sets the listener for the warnings that no caller asked for. */
+/** Sets the listener for API warnings of requests that have no `onWarning` of their own. */
 export function onWarning(listener: (text: string) => void): void {
   warn = listener;
 }
@@ -39,14 +39,17 @@ export async function send(path: string, options: RequestOptions = {}): Promise<
   });
   const error = response.ok ? undefined : errorOf(response.status, await response.text());
   for (const text of warningsOf(response.headers.get('warning'))) {
-    // Some errors are repeated as a warning, for kubectl.
+    // The API repeats some errors as a warning, for kubectl. Do not show those twice.
     if (text !== error?.message) (options.onWarning ?? warn)(text);
   }
   if (error !== undefined) throw error;
   return response;
 }
 
-/** Returns the JSON of the answer. A read that finds no quorum is repeated on the node's replica. */
+/**
+ * Returns the JSON of the response. A read that fails for lack of a quorum is repeated with
+ * resourceVersion 0, which the node answers from its own replica.
+ */
 export async function request<T>(path: string, options: RequestOptions = {}): Promise<T> {
   const { method = 'GET', query } = options;
   const response = await send(path, options).catch((error: unknown) => {

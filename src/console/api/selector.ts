@@ -8,7 +8,7 @@ const OPERATORS: Readonly<Record<string, string>> = { In: 'in', NotIn: 'notin' }
 export function selectorOf(object: object): string {
   const selector = (object as { spec?: { selector?: unknown } }).spec?.selector;
   if (typeof selector !== 'object' || selector === null || Array.isArray(selector)) return '';
-  // Services and ReplicationControllers have plain labels there.
+  // In Services and ReplicationControllers, the selector is a plain map of labels.
   const isPlain = Object.values(selector).every((value) => typeof value === 'string');
   const { matchLabels, matchExpressions } = (
     isPlain ? { matchLabels: selector } : selector

@@ -48,7 +48,8 @@ export function BulkActions({ selected, onDone }: BulkActionsProps) {
 }
 
 async function deleteAll(selected: ObjectRef[], scope: Scope, onDone: () => void): Promise<void> {
-  // The uids are read before the question, so that its answer holds for these objects only.
+  // Read the uids before asking, so that the confirmation applies only to these objects and not to
+  // later ones with the same names.
   const { items } = await request<{ items: KubeObject[] }>(collectionPath(scope, scope.namespace), {
     accept: acceptAs('PartialObjectMetadataList'),
   });

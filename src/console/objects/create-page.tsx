@@ -1,4 +1,7 @@
-/** The page that creates objects by a form, and creates or applies YAML. `?apiVersion=&kind=` chooses the start. */
+/**
+ * The page that creates objects from a form, and creates or applies YAML. `?apiVersion=&kind=`
+ * chooses the kind that it starts with.
+ */
 
 import './objects.css';
 import { useState } from 'preact/hooks';

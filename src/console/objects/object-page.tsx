@@ -133,7 +133,8 @@ function tabsOfFeatures(subject: ObjectRef): Tab[] {
 
 function Events({ object }: Props) {
   const { name, namespace, uid } = object.metadata;
-  // Kubelets put a node's name where its uid belongs.
+  // Select the events of cluster-scoped objects by name, because kubelets put a node's name into
+  // `involvedObject.uid`.
   const fieldSelector = kindOf(object)?.namespaced
     ? `involvedObject.uid=${uid}`
     : `involvedObject.kind=${object.kind},involvedObject.name=${name.replace(/[\\,=]/g, '\\$&')}`;

@@ -12,7 +12,7 @@ import { groupKindOf } from './common/values.ts';
 
 type Props = { readonly object: KubeObject; readonly depth: number };
 
-/** Owner references may form a cycle. */
+/** Limits the depth of the tree, because owner references may form a cycle. */
 const DEPTH_MAX = 4;
 const SHOWN_PER_KIND_MAX = 50;
 

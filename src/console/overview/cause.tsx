@@ -3,10 +3,13 @@
 import type { Explanation } from '../../contracts/diagnostics.ts';
 import { Badge } from '../ui/badge.tsx';
 
-/** About a line. */
+/** The longest bold headline: about one line. */
 const HEADLINE_LENGTH_MAX = 110;
 
-/** A cause goes from the effect to its roots, which may quote a program. Only its start is bold. */
+/**
+ * A cause's text starts with the effect and goes on to the root causes, which may quote a program's
+ * output. Only its first clause is bold.
+ */
 export function Cause(props: Pick<Explanation, 'severity' | 'reason' | 'cause'>) {
   const { severity, reason, cause } = props;
   const clause = /^.*?(?=[:;.] |$)/s.exec(cause)?.[0] ?? cause;

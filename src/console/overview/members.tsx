@@ -91,7 +91,10 @@ export function Members({ members, witnesses = [], leader }: MembersProps) {
   );
 }
 
-/** Without a quorum a lost node stays Ready in the store, so the connection counts first. */
+/**
+ * The state of a member. Without a quorum a lost node stays Ready in the store, so a lost
+ * connection takes precedence.
+ */
 function State({ member }: { readonly member: Member }) {
   const { connected, ready, pressure, unschedulable } = member;
   const state = !connected ? 'Unreachable' : ready === 'True' ? 'Ready' : 'NotReady';

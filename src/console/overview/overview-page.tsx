@@ -13,7 +13,7 @@ import { Remedies } from './remedies.tsx';
 import { Timeline } from './timeline.tsx';
 import './overview.css';
 
-/** The page does not wait for discovery. */
+/** The API versions are listed here, because the page does not wait for discovery. */
 const WORKLOADS: Readonly<Record<string, { apiVersion: string; good: string }>> = {
   Pod: { apiVersion: 'v1', good: 'ready or done' },
   Job: { apiVersion: 'batch/v1', good: 'not failed' },

@@ -12,7 +12,7 @@ import { Remedies } from './remedies.tsx';
 const SHOWN_AT_FIRST = 5;
 const AFFECTED_SHOWN = 3;
 
-/** `count` may exceed the problems that the node sent. */
+/** `count` is the total number of problems, which may be more than the node sent in `problems`. */
 export function Problems(props: {
   readonly problems: readonly Problem[];
   readonly count: number;

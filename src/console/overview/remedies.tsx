@@ -7,7 +7,10 @@ import { Button } from '../ui/button.tsx';
 import { Command } from '../ui/command.tsx';
 import './overview.css';
 
-/** The patch under review. The frame shows its dialog, which so outlasts the problem. */
+/**
+ * The patch under review. shell/frame.tsx shows its dialog, so that the dialog stays open even if
+ * the problem disappears from the list.
+ */
 export const proposedPatch = signal<ObjectPatch>();
 
 export function Remedies({ remedies }: { readonly remedies: readonly Remedy[] }) {

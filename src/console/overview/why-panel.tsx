@@ -11,14 +11,16 @@ import { Cause } from './cause.tsx';
 import { Remedies } from './remedies.tsx';
 import './overview.css';
 
-/** An explanation depends on many objects and on the time, so it cannot be watched. */
+/**
+ * An explanation depends on many objects and on the time, so it cannot be watched and is polled.
+ */
 export const REFRESH_MS = 3000;
 
 export function WhyPanel({ subject }: { readonly subject: ObjectRef }) {
   const why = useRequest<Explanation>(objectPath(subject, 'why'), { refreshMs: REFRESH_MS });
-  // The object is gone, or an aggregated server, which has no `why`, serves it.
+  // A 404 means that the object is gone, or belongs to an aggregated API, which has no `why`.
   if (hasCode(why.error, 404)) return null;
-  // Nothing can be wrong with a ConfigMap, for example: that is not worth a banner.
+  // Show no banner for kinds that report no problems at all, such as ConfigMaps.
   if (why.data?.reason === 'NoProblemReported' && why.data.evidence.length === 0) return null;
   return (
     <section class={`card why ${why.data?.severity ?? ''}`} aria-label="Why">

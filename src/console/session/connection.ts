@@ -9,8 +9,8 @@ const READ_ATTEMPTS_MAX = 3;
 const SESSIONS_PATH = '/skein/v1/sessions';
 
 /**
- * `fetch` of an API path. If the server is gone, a GET is repeated at the next one. A write
- * rejects, since it may have happened. A 401 ends the session.
+ * `fetch` for an API path. If the server is gone, a GET is repeated at the next server. A write
+ * rejects instead, since it may already have been applied. A 401 ends the session.
  */
 export async function apiFetch(path: string, init: RequestInit = {}): Promise<Response> {
   const atServer = serverPath(path);
@@ -34,7 +34,7 @@ export async function apiFetch(path: string, init: RequestInit = {}): Promise<Re
   }
 }
 
-/** Opens a WebSocket at an API path. It is closed when the console leaves its server. */
+/** Opens a WebSocket at an API path. It is closed when the console gives up the current server. */
 export function openSocket(path: string, protocols: readonly string[]): WebSocket {
   const token = base64Url(new TextEncoder().encode(session.peek()?.token));
   const url = server.peek().origin.replace(/^http/, 'ws') + serverPath(path);
@@ -47,7 +47,10 @@ export function openSocket(path: string, protocols: readonly string[]): WebSocke
   return socket;
 }
 
-/** Calls an endpoint of sessions; default: by POST, with no credentials. Rejects with its message. */
+/**
+ * Calls an endpoint below SESSIONS_PATH, by default with POST and without credentials. Rejects with
+ * the server's error message.
+ */
 export async function askSessions<T>(
   path: string,
   { token, json, ...init }: RequestInit & { token?: string | undefined; json?: object } = {},
@@ -87,7 +90,10 @@ async function fetchOnce(path: string, init: RequestInit): Promise<Response> {
   return response;
 }
 
-/** A 401 may also come from a pod or an extension server, so the node is asked. */
+/**
+ * Ends the session if the node itself rejects the token. The first 401 is no proof, since it may
+ * have come from a pod or an extension server.
+ */
 async function endIfInvalid(token: string): Promise<void> {
   const { status } = await fetch(`${server.peek().origin}/version`, {
     headers: { authorization: `Bearer ${token}` },

@@ -5,13 +5,13 @@ import type { ConsoleServer } from '../../contracts/console-session.ts';
 import { home, metaContent, server, settings } from './state.ts';
 
 const PROBE_MS = 2500;
-/** The present server may only have been slow, and is preferred by this much. */
+/** The current server may only have been slow, so it is probed this long before the others. */
 const HEAD_START_MS = 300;
 const SEARCH_PAUSE_MS = 1000;
-/** Leaves the network to the first view. */
+/** Delays the preloading of scripts, so that it does not compete with loading the first view. */
 const PRELOAD_AFTER_MS = 1500;
 
-/** The server that the console has last left. */
+/** The server that the console most recently failed over from. */
 export const left = signal<ConsoleServer | undefined>(undefined);
 
 /** The servers besides the present one. */
@@ -23,7 +23,7 @@ export const otherServers = (): ConsoleServer[] =>
 let connection = new AbortController();
 let search: Promise<void> | undefined;
 
-/** Fires when the present server is given up: its requests might otherwise hang for minutes. */
+/** Aborts when the current server is given up. Its requests might otherwise hang for minutes. */
 export const connectionSignal = (): AbortSignal => connection.signal;
 
 /** Resolves when a server answers: the present one, or another that has replaced it. */
@@ -34,7 +34,10 @@ export function findServer(): Promise<void> {
   return search;
 }
 
-/** Editor, terminal and plots must still open when the node that has their code is gone. */
+/**
+ * Preloads the lazily imported scripts, so that the editor, terminal and plots still open after the
+ * node that serves their code is gone.
+ */
 export function preloadScriptsSoon(): void {
   setTimeout(preloadScripts, PRELOAD_AFTER_MS);
 }
@@ -59,7 +62,10 @@ async function searchServers(): Promise<void> {
   }
 }
 
-/** Rejects also if the browser does not trust the server, or if that has no console (no CORS). */
+/**
+ * Resolves if the server answers. Also rejects if the browser does not trust its certificate, or if
+ * it serves no console and so sends no CORS headers.
+ */
 async function probe(candidate: ConsoleServer): Promise<ConsoleServer> {
   const response = await fetch(`${candidate.origin}/version`, {
     credentials: 'omit',

@@ -40,18 +40,20 @@ export function showLoginProblem(error: unknown): void {
   loginProblem.value = `The login failed: ${error instanceof Error ? error.message : error}.`;
 }
 
-/** The token itself is not kept in the browser. */
+/** Exchanges a bearer token for a session. The bearer token itself is not kept in the browser. */
 export async function logInByToken(token: string): Promise<void> {
   if (!/^[!-~]+$/.test(token)) throw new Error('a token has no spaces or special characters');
   beginSession(await askSessions<ConsoleSession>('', { token }));
 }
 
-/** The only request for which the browser is asked to show its certificate. */
+/**
+ * Logs in with a client certificate. This is the only request for which the browser may send one.
+ */
 export async function logInByCertificate(): Promise<void> {
   beginSession(await askSessions<ConsoleSession>('', { credentials: 'same-origin' }));
 }
 
-/** Leaves the page for the provider's: the authorization code flow with PKCE. */
+/** Redirects to the OpenID provider, starting the authorization code flow with PKCE. */
 export async function logInByOpenId(): Promise<void> {
   const start = await askSessions<OpenIdStart>('/by-openid', { method: 'GET' });
   const random = () => base64Url(crypto.getRandomValues(new Uint8Array(32)));

@@ -14,11 +14,15 @@ export type Port = {
   readonly scheme?: 'http' | 'https';
 };
 
-/** Call it directly in a click's handler, or the browser blocks the tab. Rejects with a message. */
+/**
+ * Call it directly from a click handler, or the browser blocks the new tab. Rejects with a message
+ * for the user.
+ */
 export async function openPort({ resource, namespace, name, port, scheme }: Port): Promise<void> {
   const tab = window.open();
   if (tab === null) throw new Error('The browser has blocked the new tab. Allow pop-ups here.');
-  // The new tab starts with a copy of this tab's storage, and a way back to it.
+  // The new tab starts with a copy of this tab's session storage, which holds the token, and with a
+  // reference to this tab. Remove both before it shows the pod's page.
   tab.sessionStorage.clear();
   tab.opener = null;
   const target = `${scheme === 'https' ? 'https:' : ''}${name}:${port}`;

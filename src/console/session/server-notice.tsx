@@ -1,4 +1,4 @@
-/** Says that the console has lost its node, and where it has gone on. */
+/** Tells the user that the console has lost its node, and which node it now uses. */
 
 import { left, otherServers } from './failover.ts';
 import { moveToServer } from './logins.ts';

@@ -13,8 +13,9 @@ const page = globalThis as { readonly location?: { readonly pathname: string } }
 export const site = siteOf(page.location?.pathname ?? '');
 
 /**
- * The path at the server for a path of the shown cluster's API. Paths are made of what that cluster
- * has sent, so this throws for one by which a site would have the user act on the hub.
+ * Converts an API path of the displayed cluster to the path to request. For a site, that goes
+ * through the hub's proxy. Paths contain names that the site has sent, so this throws if a path
+ * escapes the proxy's prefix: a site could otherwise make the user act on the hub.
  */
 export function serverPath(path: string, shown = site): string {
   if (shown === undefined) return path;

@@ -9,14 +9,17 @@ import type {
 
 export type Server = ConsoleServer & { readonly state: 'connected' | 'searching' };
 
-/** In sessionStorage: it ends with the tab, and no request carries it by itself. */
+/**
+ * The session is kept in sessionStorage, which ends with the tab and, unlike a cookie, is never
+ * sent automatically.
+ */
 const STORAGE_KEY = 'skein.session';
 
 /** The content of one of the page's meta tags. */
 export const metaContent = (name: string): string =>
   document.querySelector<HTMLMetaElement>(`meta[name="${name}"]`)?.content ?? '';
 
-/** What the node wrote into the page. */
+/** The settings that the node wrote into the page's meta tag. */
 export const settings = JSON.parse(decodeURIComponent(metaContent('skein'))) as ConsoleSettings;
 
 /** The server that the page came from. */
@@ -27,7 +30,7 @@ export const home: ConsoleServer = settings.servers.find(
 /** Undefined while nobody is logged in. */
 export const session = signal<ConsoleSession | undefined>(undefined);
 
-/** Changes when the console follows another node. */
+/** The server that requests go to. It changes when the console fails over to another node. */
 export const server = signal<Server>({ ...home, state: 'connected' });
 
 /** Why the login page is shown, if the user did not ask for it. */

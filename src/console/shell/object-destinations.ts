@@ -29,7 +29,7 @@ export function useObjectDestinations(wanted: boolean) {
       .filter(({ kind }) => kind !== 'Event');
     setLists(searched.map(() => undefined));
     searched.forEach(async (kind, index) => {
-      // A kind that cannot be listed has nothing to find.
+      // Treat a kind that cannot be listed as having no objects.
       const found = await destinationsOf(kind, closed.signal).catch(() => []);
       if (!closed.signal.aborted) setLists((before) => before.with(index, found));
     });
@@ -39,7 +39,7 @@ export function useObjectDestinations(wanted: boolean) {
   return { destinations, loading: wanted && lists.includes(undefined) };
 }
 
-/** In all namespaces, or else in the chosen one. */
+/** Lists the kind's objects in all namespaces or, if that is forbidden, in the chosen namespace. */
 async function destinationsOf(kind: Kind, signal: AbortSignal): Promise<Destination[]> {
   const list = (namespace?: string) =>
     request<{ items: { metadata: Metadata }[] | null }>(collectionPath(kind, namespace), {

@@ -10,7 +10,7 @@ import { useObjectDestinations } from './object-destinations.ts';
 import { useOfferedPages } from './pages.ts';
 import { matching, topicsOf } from './topics.ts';
 
-/** A shorter text matches most names. */
+/** Objects are searched only from this many characters on: a shorter text matches most names. */
 const OBJECT_TEXT_MIN = 2;
 const OBJECTS_SHOWN_MAX = 30;
 

@@ -7,12 +7,18 @@ import { useList } from '../api/live.ts';
 import { keepTrying, REAL_TIMING } from '../api/retry.ts';
 
 const DEFINITIONS = { apiVersion: 'apiextensions.k8s.io/v1', kind: 'CustomResourceDefinition' };
-/** Discovery has no watch. This catches aggregated APIs, and serves users who see no definitions. */
+/**
+ * Discovery cannot be watched, so it is also polled. That picks up aggregated APIs, and new CRDs
+ * for users who may not watch them.
+ */
 const RELOAD_MS = 60_000;
-/** A chart installs many definitions at once, and discovery follows each a moment later. */
+/**
+ * The wait after a change of CRDs. A chart installs many at once, and each appears in discovery a
+ * moment later.
+ */
 const SETTLE_MS = 300;
 
-/** Returns the error of the last attempt, if it failed. */
+/** Keeps reloading discovery. Returns the error of the last attempt, if it failed. */
 export function useDiscovery(): Error | undefined {
   const [error, setError] = useState<Error>();
   const mayWatch = useCan('watch', DEFINITIONS);

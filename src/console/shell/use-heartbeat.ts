@@ -5,14 +5,16 @@ import type { Heartbeat } from '../../contracts/diagnostics.ts';
 import { useJsonStream } from '../api/live.ts';
 import { findServer } from '../session/index.ts';
 
-/** The 3 s between two beats, and a margin for a slow node. */
+/**
+ * Silence that starts a fail-over: the 3 s between two heartbeats, plus a margin for a slow node.
+ */
 const SILENCE_MS = 5500;
 
-/** The last heartbeat; until the first, that of a sound node. */
+/** Returns the last heartbeat. Until the first arrives, assumes that there is a quorum. */
 export function useHeartbeat(): Heartbeat {
   const { data } = useJsonStream<Heartbeat>('/skein/v1/heartbeat');
   useEffect(() => {
-    // A hidden tab gets no updates of its feeds.
+    // The timer restarts at each heartbeat. Skip hidden tabs, whose feeds get no updates.
     const timer = setInterval(() => document.hidden || findServer(), SILENCE_MS);
     return () => clearInterval(timer);
   }, [data]);

@@ -20,7 +20,7 @@ const DEFAULT_CONTAINER = 'kubectl.kubernetes.io/default-container';
 export const podPath = ({ namespace, pod }: Target, subresource: string): string =>
   `/api/v1/namespaces/${encodeURIComponent(namespace)}/pods/${encodeURIComponent(pod)}/${subresource}`;
 
-/** Of all kinds of containers, the one that kubectl would choose first. */
+/** Returns the statuses of all of a pod's containers, with kubectl's default container first. */
 export function statusesOf({ metadata, spec, status }: Pod): ContainerStatus[] {
   const first = metadata.annotations?.[DEFAULT_CONTAINER] ?? spec.containers[0]?.name;
   return [
@@ -36,7 +36,7 @@ export function InContainer(props: {
   readonly children: (target: Target) => ComponentChildren;
 }) {
   const { namespace = '', name: pod } = props.pod.metadata;
-  // A WebSocket begins with a GET.
+  // Check the verb `get`, because a WebSocket connection begins with a GET request.
   const mayExec = useCan('get', { ...POD, namespace, name: pod }, 'exec');
   const [chosen, choose] = useState('');
   const running = statusesOf(props.pod).flatMap(({ name, state }) =>

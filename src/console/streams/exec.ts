@@ -8,7 +8,7 @@ export type Execution = {
   readonly ended: Promise<number>;
   write(data: Uint8Array): void;
   resize(columns: number, rows: number): void;
-  /** Hangs up. */
+  /** Closes the connection. */
   close(): void;
 };
 
@@ -26,7 +26,7 @@ type ExitStatus = {
 const CHANNEL = { stdin: 0, stdout: 1, stderr: 2, status: 3, resize: 4 } as const;
 const MESSAGE_BYTES_MAX = 32 * 1024;
 
-/** Starts the command. Input that is written before the connection stands is kept. */
+/** Starts the command. Input that is written before the connection is open is sent afterwards. */
 export function execute(
   target: Target,
   command: readonly string[],

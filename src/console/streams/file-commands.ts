@@ -5,7 +5,7 @@ import { execute } from './exec.ts';
 
 export type Entry = { readonly name: string; readonly type: 'directory' | 'file' | 'other' };
 
-/** A transfer is held in the browser's memory. */
+/** The size limit for transfers, which are held in the browser's memory. */
 const FILE_BYTES_MAX = 64 * 2 ** 20;
 const TOO_LARGE = `Files over ${FILE_BYTES_MAX / 2 ** 20} MiB need kubectl cp.`;
 
@@ -16,14 +16,17 @@ for name in * .[!.]* ..?*; do
   printf '%s/%s\\0' $type "$name"
 done`;
 const READ = 'head -c "$2" < "$1"';
-/** The copy keeps the mode and owner of a file that is replaced. */
+/**
+ * Writes a temporary file and renames it. An existing file is first copied with `cp -p`, so that
+ * its mode and owner are preserved.
+ */
 const WRITE = `new=$1.upload-$$
 trap 'rm -f "$new"' EXIT HUP
 if [ -d "$1" ]; then echo "$1 is a directory" >&2; exit 1; fi
 { [ ! -f "$1" ] || cp -p "$1" "$new"; } && head -c "$2" > "$new" &&
   [ "$(wc -c < "$new")" -eq "$2" ] && mv -f "$new" "$1"`;
 
-/** Directories first. */
+/** Lists a directory, with subdirectories first. */
 export async function listDirectory(target: Target, path: string): Promise<Entry[]> {
   const text = await (await run(target, [LIST, path])).text();
   const entries = text.split('\0').flatMap((item) => {
@@ -39,7 +42,7 @@ export function readStart(target: Target, path: string, bytes: number): Promise<
   return run(target, [READ, path, String(bytes)]);
 }
 
-/** Rejects beyond FILE_BYTES_MAX. */
+/** Reads a whole file. Rejects if it is larger than FILE_BYTES_MAX. */
 export function readFile(target: Target, path: string): Promise<Blob> {
   return readStart(target, path, FILE_BYTES_MAX + 1);
 }

@@ -10,7 +10,10 @@ const ESCAPES = /\x1b\[[0-?]*[ -/]*[@-~]|\x1b\][^\x07\x1b]*(?:\x07|\x1b\\)|[^\t\
 
 export class LogBuffer {
   #lines: Line[] = [];
-  /** After `resume`: the time of the last line, and how many lines of that time are known. */
+  /**
+   * Set by `resume`: the timestamp of the last line, and how many buffered lines have that
+   * timestamp.
+   */
   #known: { readonly time: string; count: number } | undefined;
 
   /** Returns the `sinceTime` for the next request, whose repeated lines `add` will skip. */
@@ -21,7 +24,7 @@ export class LogBuffer {
     return time.replace(/\.\d+/, '');
   }
 
-  /** Takes a line of a request with `timestamps`. */
+  /** Adds a line from a log request with `timestamps=true`. */
   add(stamped: string): void {
     const [stamp = '', seconds, fraction = ''] = STAMPED.exec(stamped) ?? [];
     const time = seconds === undefined ? '' : `${seconds}.${fraction.padEnd(9, '0')}Z`;
@@ -32,7 +35,7 @@ export class LogBuffer {
     if (this.#lines.length >= 2 * LINES_MAX) this.#lines = this.#lines.slice(-LINES_MAX);
   }
 
-  /** The lines that contain `filter`, in any case. */
+  /** Returns the lines that contain `filter`, ignoring case. */
   text({ filter, timestamps }: { readonly filter: string; readonly timestamps: boolean }): string {
     const wanted = filter.toLowerCase();
     return this.#lines

@@ -27,14 +27,14 @@ type PaneProps = {
 };
 
 const RENDER_MS = 100;
-/** The distance from the end within which a pane follows. */
+/** A pane keeps following the log while it is scrolled to within this distance of the end. */
 const END_PIXELS = 24;
 
 export function LogPane({ target, status, view }: PaneProps) {
   const { namespace, pod, container } = target;
   const { buffer, problem } = useLog(target, status, view.previous);
   const element = useRef<HTMLPreElement>(null);
-  /** The text that stands still while the user reads further up. */
+  /** The frozen text that is shown while the user has scrolled up. */
   const [held, hold] = useState<string>();
   const text = held ?? buffer.text(view);
   useEffect(() => hold(undefined), [buffer, view.filter, view.timestamps]);
@@ -87,7 +87,10 @@ export function LogPane({ target, status, view }: PaneProps) {
   );
 }
 
-/** Follows a running container; reads any other once, and again when its state changes. */
+/**
+ * Follows the log of a running container. Any other log is read once, and again when the
+ * container's state changes.
+ */
 function useLog(target: Target, { containerID, state }: ContainerStatus, previous: boolean) {
   const buffer = useMemo(() => new LogBuffer(), [previous, previous && containerID]);
   const [problem, setProblem] = useState('');

@@ -13,7 +13,7 @@ type PodKey = { readonly namespace: string; readonly name: string };
 type LogsProps = {
   readonly namespace: string;
   readonly names?: readonly string[];
-  /** Without `names`. New pods that match it join. */
+  /** Used if `names` is absent. New pods that match the selector are added as they appear. */
   readonly labelSelector?: string;
 };
 

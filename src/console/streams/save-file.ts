@@ -3,7 +3,10 @@
 /** Long enough for the download to begin. */
 const URL_LIFE_MS = 60_000;
 
-/** The type keeps the browser from ever showing the content as a page of this origin. */
+/**
+ * Downloads `content` as a file. The type application/octet-stream keeps the browser from ever
+ * rendering it as a page of this origin.
+ */
 export function saveFile(name: string, content: Blob): void {
   const href = URL.createObjectURL(new Blob([content], { type: 'application/octet-stream' }));
   Object.assign(document.createElement('a'), { href, download: name }).click();

@@ -74,8 +74,8 @@ function compare(a: number | string, b: number | string): number {
 }
 
 /**
- * The least width of each column in characters, and its share of the rest. All rows count, not only
- * those in view, so that columns keep still while the table scrolls.
+ * Returns each column's minimum width in characters, and its share of the remaining space. All rows
+ * count, not only those in view, so that the widths do not change while the table scrolls.
  */
 export function columnWidths(
   columns: readonly ShownColumn[],
@@ -89,7 +89,8 @@ export function columnWidths(
       if (length > longest) longest = length;
     }
     const share = Math.min(longest, SHARE_MAX);
-    // The last column, such as an event's message, pushes no other out of view.
+    // The last column, such as an event's message, may be wider: it pushes no other column out of
+    // view.
     return { least: at === columns.length - 1 ? share : Math.min(share, WIDTH_MAX), share };
   });
 }

@@ -29,7 +29,7 @@ export function targetOf({ of, row, column }: CellProps): ObjectRef | undefined 
   const cell = row.cells[column.index];
   if (cell?.order === undefined) return undefined;
   const place = `${of.kind} ${column.name}`;
-  // The name of an event is a wide column.
+  // An event's name is only in the wide view, so its reason links to the event too.
   if (column.format === 'name' || place === 'Event Reason') return refOfRow(of, row);
   if (place === 'Pod Node') return { apiVersion: 'v1', kind: 'Node', name: cell.text };
   if (place !== 'Event Object') return undefined;
@@ -48,7 +48,7 @@ export function CellContent(props: CellProps) {
   const { text = '', order, age } = props.row.cells[props.column.index] ?? {};
   const target = targetOf(props);
   if (target !== undefined) {
-    // The grid is one stop of the Tab key.
+    // The link is not a tab stop: the whole grid is a single tab stop.
     return (
       <a href={objectHref(target)} tabIndex={-1}>
         {text}
@@ -73,7 +73,10 @@ export function CellContent(props: CellProps) {
   return isStatus(props.of, props.column) ? <StatusBadge status={text} /> : text;
 }
 
-/** True for `1/3`. The status of a pod that is not running says more, and gets the attention alone. */
+/**
+ * True if a Ready cell such as `1/3` deserves a warning. For a pod that is not running it does not,
+ * because the pod's status says more.
+ */
 function lacksReady({ of, row, column }: CellProps, text: string): boolean {
   const [ready, wanted] = text.split('/').map(Number);
   if (column.name !== 'Ready' || !(Number(ready) < Number(wanted))) return false;

@@ -17,7 +17,7 @@ type Metrics = Partial<Used> & {
   readonly containers?: readonly Used[];
 };
 
-/** Nodes measure no more often. */
+/** Nodes take no measurements more often than this. */
 const REFRESH_MS = 15_000;
 const RESOURCES = ['cpu', 'memory'] as const;
 const USAGE_COLUMNS: readonly Column[] = [
@@ -49,7 +49,10 @@ export function useExtraColumns(of: Selection, table: TableData | undefined) {
   }, [table, columns, extend]);
 }
 
-/** Appends the cells of usage. The same row yields the same result, which keeps sorting cheap. */
+/**
+ * Returns a function that appends the usage cells to a row. It returns the same object for the same
+ * row, which keeps sorting cheap.
+ */
 function withUsage(items: readonly Metrics[]): (row: Row) => Row {
   const keyOf = ({ namespace = '', name }: Pick<Metadata, 'namespace' | 'name'>) =>
     `${namespace}/${name}`;

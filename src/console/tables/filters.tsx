@@ -5,7 +5,9 @@ import { Checkbox, TextField } from '../ui/fields.tsx';
 import { useParam } from '../ui/location.ts';
 
 const TEXT_PAUSE_MS = 100;
-/** Longer, since a selector costs a list, and half of one is invalid. */
+/**
+ * Selectors wait longer: each change causes a list request, and a half-typed selector is invalid.
+ */
 const SELECTOR_PAUSE_MS = 500;
 
 export function Filters({ kind, hasWide }: { readonly kind: string; readonly hasWide: boolean }) {

@@ -15,12 +15,15 @@ type Shared = {
   readonly columns: readonly ShownColumn[];
   /** Undefined in a grid without selection; otherwise the first cell is a checkbox. */
   readonly selected: boolean | 'some' | undefined;
-  /** The cell that the keyboard is on, if it is in this row, and the id that it gets. */
+  /** The column of the keyboard cursor if it is in this row, and the DOM id to give that cell. */
   readonly activeColumn: number | undefined;
   readonly activeId: string;
 };
 
-/** Shorter texts always fit. Only the others get a tooltip, and the clipping that slows painting. */
+/**
+ * Shorter texts always fit their cell. Only longer texts get a tooltip and clipping, which slows
+ * painting.
+ */
 const TOOLTIP_LENGTH_MIN = 12;
 
 /** `sort` is the name of a column, with a leading `-` for the descending order. */
@@ -58,7 +61,8 @@ export function BodyRow(
 ) {
   const { of, row, index, columns, selected, activeColumn } = props;
   const first = selected === undefined ? 0 : 1;
-  // Scrolling renders the grid in every frame; the same elements spare Preact these cells.
+  // Scrolling renders the grid in every frame. Reusing the same elements lets Preact skip these
+  // cells.
   const cells = useMemo(
     () =>
       columns.map((column, at) => {
@@ -96,7 +100,7 @@ function placeOf({ activeColumn, activeId }: Shared, column: number) {
   };
 }
 
-/** The grid handles the click, for the whole cell. */
+/** A row's checkbox. It has no handler, because the grid handles clicks on the whole cell. */
 function Tick(props: { readonly label: string; readonly selected: boolean | 'some' }) {
   return (
     <input

@@ -1,6 +1,7 @@
 /**
  * A grid that renders only the rows in view. The grid itself keeps the focus and names the active
- * cell, since a focused cell would lose it when its row is deleted.
+ * cell with `aria-activedescendant`, because a focused cell would lose the focus when its row is
+ * deleted.
  */
 
 // biome-ignore-all lint/a11y/useSemanticElements: the rows of a <table> cannot be placed freely
@@ -36,7 +37,7 @@ type GridProps = {
 const CELL_PADDING = 2;
 const BADGE_PADDING = 3;
 const CHECKBOX_WIDTH = 5;
-/** Leaves a phone room for the status. */
+/** Limits the name column, to leave room for the status on a phone. */
 const NAME_WIDTH_MAX = '38vw';
 
 export function Grid(props: GridProps) {
@@ -168,7 +169,10 @@ function sortBy({ sort, onSort }: GridProps, column: ShownColumn | undefined): v
   if (column !== undefined) onSort(sort === column.name ? `-${column.name}` : column.name);
 }
 
-/** Flips the row at `index`, and gives those up to `until` the same state. The header flips all. */
+/**
+ * Toggles the selection of the row at `index`, and gives the rows up to `until` the same state. The
+ * header (index -1) toggles all rows.
+ */
 function toggle({ rows, selection }: GridProps, index: number, until: number): void {
   if (selection === undefined) return;
   const ids = new Set(selection.ids);

@@ -30,7 +30,7 @@ export function ListPage({ kind, Actions }: ListPageProps) {
   const { data, error, loading } = useTable(of);
   const view = useView(of, data, { text, sort, wide: wide !== '' });
   const [ticked, setTicked] = useState<ReadonlySet<string>>(new Set());
-  // No action reaches a row that a filter hides.
+  // Only visible rows count as selected, so that no action affects a row that a filter hides.
   const chosen = useMemo(() => view.rows.filter(({ id }) => ticked.has(id)), [view.rows, ticked]);
   const ids = useMemo(() => new Set(chosen.map(({ id }) => id)), [chosen]);
   const selected = useMemo(() => chosen.map((row) => refOfRow(kind, row)), [chosen]);

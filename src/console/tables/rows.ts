@@ -1,4 +1,7 @@
-/** Reads the Table of meta.k8s.io/v1, whose cells are made for printing, into values that sort and tick. */
+/**
+ * Converts a meta.k8s.io/v1 Table, whose cells are formatted for printing, into rows with sortable
+ * values and ages that keep counting.
+ */
 
 import type { Metadata } from '../api/types.ts';
 import { parseQuantity } from '../ui/amount.ts';
@@ -15,7 +18,7 @@ export type Column = {
 };
 
 export type Table = {
-  /** Only a list and the first event of a watch have them. */
+  /** Present only in a list and in the first event of a watch. */
   readonly columnDefinitions?: readonly Column[] | null;
   readonly rows?:
     | readonly { readonly cells: readonly unknown[]; readonly object: { metadata: Metadata } }[]
@@ -24,14 +27,14 @@ export type Table = {
 
 export type Cell = {
   readonly text: string;
-  /** Undefined for a cell without a value, such as `<none>`. */
+  /** The value to sort by. Undefined for a cell without a value, such as `<none>`. */
   readonly order: number | string | undefined;
   /** For a cell with an age: the time that it counts from, and the text around it. */
   readonly age?: { readonly sinceMs: number; readonly before: string; readonly after: string };
 };
 
 export type Row = {
-  /** Differs for a new object of the same name, which so inherits no selection. */
+  /** Includes the uid, so that a new object with the same name does not inherit the selection. */
   readonly id: string;
   readonly metadata: { readonly name: string; readonly namespace?: string };
   /** The namespace first, then the server's cells. */
@@ -45,9 +48,11 @@ export type Row = {
 /** The column of every row's first cell. */
 export const NAMESPACE_COLUMN: Column = { name: 'Namespace', type: 'string' };
 
-/** Built-in kinds declare their ages as strings. */
+/**
+ * Columns that hold ages. They are listed by name, because built-in kinds declare them as strings.
+ */
 const AGES = new Set(['Age', 'Last Seen', 'First Seen', 'Last Schedule']);
-/** A cell may hold as much as its object. */
+/** Cells are truncated, because a cell can be as large as its whole object. */
 const CELL_LENGTH_MAX = 1_000;
 
 /** The rows of a table that arrived at `nowMs`. `columns` are the server's. */
@@ -78,7 +83,7 @@ function cellOf(value: unknown, column: Column, times: { nowMs: number; createdM
   if (/^(<(none|unknown|unset|pending)>)?$/.test(text)) return { text, order: undefined };
   const ageMs = column.type === 'date' || AGES.has(column.name) ? parseDuration(text) : undefined;
   if (ageMs !== undefined) {
-    // A printed age is rounded down to as much as a day, so the exact time is taken where known.
+    // A printed age is rounded down by up to a day, so use the creation timestamp where it applies.
     const exact = column.name === 'Age' && /creat/i.test(column.description ?? '');
     const sinceMs = (exact && times.createdMs) || times.nowMs - ageMs;
     return { text, order: -sinceMs, age: { sinceMs, before: '', after: '' } };
@@ -94,7 +99,10 @@ function cellOf(value: unknown, column: Column, times: { nowMs: number; createdM
   return { text, order: number ?? naturalOrder(text) };
 }
 
-/** Puts its length before each number, so that `<` orders web-2 before web-10 without a collator. */
+/**
+ * Returns a sort key in which each number is prefixed with its length, so that `<` orders web-2
+ * before web-10 without a collator.
+ */
 function naturalOrder(text: string): string {
   return text.toLowerCase().replace(/\d+/g, (digits) => `${Math.min(digits.length, 9)}${digits}`);
 }

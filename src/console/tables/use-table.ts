@@ -19,7 +19,7 @@ export function useTable(selection: Selection): Live<TableData> {
       if (given.length > 0 && JSON.stringify(given) !== JSON.stringify(columns)) {
         const isFirst = columns.length === 0;
         columns = given;
-        // A definition has changed its columns, and the rows so far no longer fit: list again.
+        // A CRD has changed its columns, so the rows so far no longer fit. A 410 forces a new list.
         if (!isFirst) throw new ApiError({ code: 410 });
       }
       return rowsOf(table, columns, Date.now());

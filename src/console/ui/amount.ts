@@ -1,4 +1,4 @@
-/** Quantities as numbers, and numbers as text for the eye. Pure. */
+/** Parses Kubernetes quantities, and formats amounts for display. Pure. */
 
 import type { Metric } from '../../contracts/views.ts';
 

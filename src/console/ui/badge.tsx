@@ -1,4 +1,6 @@
-/** States as a word, a shape and a colour, so that none of the three is needed alone. */
+/**
+ * Shows a state as a word, a shape and a colour, so that nobody has to rely on only one of them.
+ */
 
 import type { ComponentChildren } from 'preact';
 import { Icon } from './icon.tsx';

@@ -1,4 +1,4 @@
-/** Text to take elsewhere. */
+/** Copy buttons, and shell commands that have one. */
 
 import { IconButton } from './button.tsx';
 import { site } from './routes.ts';
@@ -13,7 +13,10 @@ export function CopyButton(props: { readonly text: string; readonly label?: stri
   return <IconButton icon="copy" label={props.label ?? 'Copy'} onClick={copy} />;
 }
 
-/** A command for a shell. That of a site says so: as it stands, it would act on the hub. */
+/**
+ * A shell command to copy. In a site's console it gets a note about the context, because run as
+ * written it would act on the hub.
+ */
 export function Command({ text }: { readonly text: string }) {
   return (
     <>

@@ -72,7 +72,9 @@ type Question = {
 
 const asked = signal<Question & { readonly answer: (yes: boolean) => void }>();
 
-/** Resolves to whether the user agreed. A question that is still open counts as declined. */
+/**
+ * Resolves to whether the user agreed. An earlier question that is still open counts as declined.
+ */
 export function confirm(question: Question): Promise<boolean> {
   asked.peek()?.answer(false);
   return new Promise((resolve) => {

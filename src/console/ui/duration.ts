@@ -4,7 +4,9 @@ const SECONDS = { y: 365 * 86_400, d: 86_400, h: 3_600, m: 60, s: 1 };
 
 type Unit = keyof typeof SECONDS;
 
-/** Below each limit in seconds: the unit, and the finer unit that follows it. */
+/**
+ * Each row has an upper limit in seconds, the unit to use below it, and optionally a finer unit.
+ */
 const STEPS: readonly (readonly [number, Unit, Unit?])[] = [
   [2 * SECONDS.m, 's'],
   [10 * SECONDS.m, 'm', 's'],
@@ -16,7 +18,7 @@ const STEPS: readonly (readonly [number, Unit, Unit?])[] = [
   [8 * SECONDS.y, 'y', 'd'],
 ];
 
-/** A negative duration, as a browser with a slow clock computes it, is `0s`. */
+/** Formats a duration. A negative one, which a slow browser clock can cause, becomes `0s`. */
 export function formatDuration(ms: number): string {
   const seconds = Math.max(0, Math.trunc(ms / 1000));
   const [, unit, finer] = STEPS.find(([limit]) => seconds < limit) ?? [0, 'y'];

@@ -61,7 +61,8 @@ export function chooseNamespace(name: string): void {
 
 /** Follows the history's buttons, and plain clicks on any link into the console. */
 export function startRouter(): void {
-  // An OpenID login returns to the hub's page, and then restores the address that it left.
+  // An OpenID login returns to the hub's page, and then restores the previous URL. If that is a
+  // site's URL, reload, since `site` is fixed when the page loads.
   if (siteOf(location.pathname) !== site) location.reload();
   readLocation();
   addEventListener('popstate', readLocation);

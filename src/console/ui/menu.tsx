@@ -31,7 +31,7 @@ export function Menu({ label, icon, variant, items }: MenuProps) {
     document.addEventListener('pointerdown', closeIfOutside);
     return () => document.removeEventListener('pointerdown', closeIfOutside);
   }, [open]);
-  // The button takes the focus first, so that a dialog which an item opens returns it there.
+  // Focus the button before closing, so that a dialog opened by an item returns the focus to it.
   const close = () => {
     root.current?.querySelector('button')?.focus();
     setOpen(false);

@@ -1,4 +1,4 @@
-/** The console's addresses below /ui/, in both directions. */
+/** Builds and parses the console's URLs below /ui/. */
 
 import { withQuery } from '../api/refs.ts';
 import type { KindRef, ObjectRef, Query } from '../api/types.ts';
@@ -16,9 +16,11 @@ export type Route =
 export const siteHref = (name: string): string => `/ui/sites/${encodeURIComponent(name)}/`;
 
 export const ROOT = site === undefined ? '/ui/' : siteHref(site);
-/** The hub's list of its sites, also from within one. */
+/** The URL of the hub's list of sites. It is valid from within a site's console too. */
 export const FLEET_HREF = '/ui/fleet';
-/** Stands for the group without a name. The name of any other custom group contains a dot. */
+/**
+ * Stands for the core API group in URLs. It cannot clash with a custom group, whose name has a dot.
+ */
 const CORE = 'core';
 
 /** The address of a page that belongs to no kind; the overview's name is empty. */
@@ -58,7 +60,10 @@ export function routeOf(pathname: string): Route {
   return { type: 'object', subject: { ...of, name, ...(namespace ? { namespace } : {}) } };
 }
 
-/** Nothing is named `..`. A browser resolves it even if encoded, so a site could link to its hub. */
+/**
+ * Encodes a path segment, and replaces `..`, which no real object is named. A browser resolves `..`
+ * even if it is encoded, so a site could otherwise produce links to its hub's pages.
+ */
 function segment(name: string): string {
   return name === '..' ? '-' : encodeURIComponent(name);
 }

@@ -50,7 +50,10 @@ export function Failure(props: { readonly error: unknown; readonly children?: Co
   );
 }
 
-/** Says that the data beside it is no longer followed. The header reports a lost connection. */
+/**
+ * Warns that the data next to it is no longer updated because of an API error. A lost connection is
+ * reported in the header instead.
+ */
 export function Stale({ error }: { readonly error: Error | undefined }) {
   if (!(error instanceof ApiError)) return null;
   return (

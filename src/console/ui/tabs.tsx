@@ -12,7 +12,9 @@ type TabsProps<Id extends string> = {
   readonly children?: ComponentChildren;
 };
 
-/** Arrows only move the focus and Enter selects, since a panel may start a terminal. */
+/**
+ * Arrow keys only move the focus, and Enter selects, because showing a panel may start a terminal.
+ */
 export function Tabs<Id extends string>(props: TabsProps<Id>) {
   const { label, tabs, selected, onSelect, children } = props;
   const prefix = useId();

@@ -1,4 +1,6 @@
-/** Dark or light: as the system has it, until the user chooses the other. */
+/**
+ * The dark or light theme. It follows the system's setting until the user chooses the other theme.
+ */
 
 import { computed, effect, signal } from '@preact/signals';
 

@@ -1,4 +1,4 @@
-/** Short messages about what just happened, for the eye and for screen readers. */
+/** Short messages about what just happened, shown on screen and announced to screen readers. */
 
 import { signal } from '@preact/signals';
 import { IconButton } from './button.tsx';
@@ -19,7 +19,7 @@ export function toast(text: string, tone: Toast['tone'] = 'ok'): void {
   if (tone !== 'error') setTimeout(() => dismiss(added), SHOWN_MS[tone]);
 }
 
-/** Tells screen readers only. */
+/** Announces a message to screen readers without showing it. */
 export function announce(text: string): void {
   announcement.value = text;
 }

@@ -7,11 +7,14 @@ export type ActorRow = {
   readonly name: string;
   readonly level: number;
   readonly isOpen: boolean;
-  /** With those of its descendants while it is closed, so that closing hides no trouble. */
+  /**
+   * For a collapsed row these include the descendants' figures, so that collapsing hides no
+   * problem.
+   */
   readonly figures: Pick<ActorTree, 'depth' | 'rate' | 'processed' | 'restarts'>;
 };
 
-/** An actor with more children starts closed. */
+/** An actor with more children than this starts collapsed. */
 const OPEN_CHILDREN_MAX = 40;
 
 /**
@@ -34,7 +37,7 @@ export function actorRows(
   return root.children.flatMap((child) => rowsOf(child, root.path, 0));
 }
 
-/** Pods' actors are called by uid; this puts `names`, by uid, in their place. */
+/** The paths of pods' actors contain pod uids. Replaces each uid with its name from `names`. */
 export function withPodNames(
   actor: ActorTree,
   names: ReadonlyMap<string | undefined, string>,

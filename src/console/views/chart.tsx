@@ -15,7 +15,7 @@ type ChartProps = {
   readonly metric: Metric;
   readonly history: UsageHistory;
   readonly lines: readonly Line[];
-  /** Those with the value 0 are left out. */
+  /** Horizontal lines, such as a limit. Marks with the value 0 are left out. */
   readonly marks?: PlotProps['marks'];
 };
 

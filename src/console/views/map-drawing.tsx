@@ -1,4 +1,7 @@
-/** The map as SVG, for the eye and the pointer. The tables below it say the same. */
+/**
+ * Draws the map as SVG. It is hidden from screen readers: the tables below it have the same
+ * content.
+ */
 
 import type { Reachability } from '../../contracts/views.ts';
 import { objectHref } from '../ui/location.ts';

@@ -20,7 +20,10 @@ import { type GatewayRoute, graphOf } from './service-graph.ts';
 import './views.css';
 
 const ROUTE_KINDS = ['HTTPRoute', 'GRPCRoute', 'TLSRoute', 'TCPRoute', 'UDPRoute'];
-/** Verdicts depend on pods, policies and labels of other namespaces too: too much to watch. */
+/**
+ * Reachability is polled. It also depends on pods, policies and labels in other namespaces, which
+ * would be too much to watch.
+ */
 const VERDICTS_REFRESH_MS = 15_000;
 
 export function MapPage() {

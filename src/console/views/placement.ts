@@ -15,7 +15,7 @@ export type PlacedPod = Health &
 export type PlacedNode = Readonly<Record<Resource, number>> & {
   /** Empty for the pods that have no node. */
   readonly name: string;
-  /** Undefined if it is gone, or the user may not list nodes. */
+  /** Undefined if the Node is gone, or the user may not list nodes. */
   readonly node: Node | undefined;
   readonly podCount: number;
   readonly unhealthy: number;
@@ -35,7 +35,10 @@ const NODES_MAX = 120;
 const SQUARES_MAX = 2400;
 const COLOURS = 6;
 
-/** An unchanged pod keeps its identity, so a change costs one pod's parsing. */
+/**
+ * Caches the facts by Pod object. An unchanged pod stays the same object, so an update only parses
+ * the pod that changed.
+ */
 const cache = new WeakMap<Pod, PlacedPod>();
 
 /** `filter` is a part of a node's or zone's name. Nodes in trouble are the last to be hidden. */

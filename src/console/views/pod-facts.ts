@@ -10,7 +10,10 @@ export const NOT_SUCCEEDED = 'status.phase!=Succeeded';
 
 export type Health = { readonly status: string; readonly tone: Tone };
 
-/** The controller, or the pod itself. It must agree with the parties of /skein/v1/reachability. */
+/**
+ * Returns the pod's controller, or else the pod itself. The result must match the workloads that
+ * /skein/v1/reachability reports in `parties`.
+ */
 export function workloadOf({ metadata }: Pod): ObjectRef {
   const { namespace = '', labels, ownerReferences } = metadata;
   const owner = ownerReferences?.find(({ controller, kind }) => controller && kind !== 'Node');

@@ -17,7 +17,7 @@ export type Vertex = {
 /** `to` is the key of a vertex. */
 type Link = { readonly to: string; readonly problem: string | undefined };
 
-/** By `keyOf` the vertex' reference. */
+/** Keyed by `keyOf(vertex.ref)`. */
 export type Graph = ReadonlyMap<string, Vertex>;
 
 type Condition = { readonly type: string; readonly status: string; readonly message?: string };
@@ -78,7 +78,10 @@ export function graphOf({ ingresses, routes, services, pods }: Objects): Graph {
 
 const isServing = (pod: Pod) => healthOf(pod).tone === 'ok';
 
-/** Comparing every Service with every pod would take seconds in a large namespace. */
+/**
+ * Returns a function that finds the pods matching a selector. It uses an index, because comparing
+ * every Service with every pod would take seconds in a large namespace.
+ */
 function indexByLabel(pods: readonly Pod[]): (selector: [string, string][]) => Pod[] {
   const index = Map.groupBy(
     pods.flatMap((pod) =>

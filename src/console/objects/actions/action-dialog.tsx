@@ -1,4 +1,7 @@
-/** The dialog of an action that is one request. A refusal is shown in it, and it stays open. */
+/**
+ * The dialog for an action that takes one request. If that fails, the dialog stays open with the
+ * error.
+ */
 
 import type { ComponentChildren } from 'preact';
 import type { KubeObject } from '../../api/types.ts';
@@ -12,7 +15,10 @@ export type ActionProps = { readonly object: KubeObject; readonly onClose: () =>
 type ActionDialogProps = ActionProps & {
   /** The text of the button, and the start of the title. */
   readonly verb: string;
-  /** Returns the message of its success. Undefined while the action cannot be taken. */
+  /**
+   * Performs the action, and returns the success message. Undefined while the action is not
+   * possible.
+   */
   readonly act: (() => Promise<string>) | undefined;
   readonly danger?: boolean;
   readonly wide?: boolean;

@@ -46,7 +46,7 @@ export function Actions({ object }: { readonly object: KubeObject }) {
     <>
       {groupKindOf(object) === 'Site.skein.io' && <OpenSite object={object} />}
       {mayScale && <Button onClick={opens(ScaleDialog)}>Scale</Button>}
-      {/* A paused Deployment would take a restart or a rollback, and do nothing. */}
+      {/* A paused Deployment accepts a restart or rollback but does not roll it out. */}
       {rollsOut && paused && (
         <Button icon="play" onClick={resume}>
           Resume
@@ -74,7 +74,7 @@ export function Actions({ object }: { readonly object: KubeObject }) {
   );
 }
 
-/** A site's console opens no further sites. */
+/** A link to the console of a fleet's site. Hidden if this console itself already shows a site. */
 function OpenSite({ object }: { readonly object: KubeObject }) {
   if (!useCan('get', refOf(object), 'proxy') || site !== undefined) return null;
   return (

@@ -24,7 +24,7 @@ type Consent = Readonly<Record<keyof typeof LOSSES, boolean>>;
 type Progress = ReadonlyMap<Pod, Outcome | undefined>;
 
 const PODS = { apiVersion: 'v1', kind: 'Pod' };
-/** As kubectl waits. */
+/** The pause before a refused eviction is retried, as in `kubectl drain`. */
 const RETRY_MS = 5000;
 const LOSSES = {
   unmanaged: ['No controller will replace', 'Evict pods without a controller'],
@@ -54,7 +54,7 @@ export function DrainDialog({ object: node, onClose }: ActionProps) {
   useEffect(() => () => stop.abort(), []);
   const drain = async ({ signal } = stop) => {
     await setCordoned(node, true);
-    // Pods may have arrived until the cordon, and the watch may not have told of them yet.
+    // List the pods again: more may have arrived before the cordon, and the watch may lag behind.
     const query = { fieldSelector };
     const { items } = await request<{ items: Pod[] }>(collectionPath(PODS), { query, signal });
     if (!isAgreed(items, consent))
@@ -108,7 +108,8 @@ async function evictPod({ metadata }: Pod, signal: AbortSignal): Promise<void> {
   try {
     await request(objectPath(ref, 'eviction'), { method: 'POST', body, signal });
   } catch (error) {
-    // A StatefulSet may have replaced the pod by one of the same name, on another node.
+    // A 409 may mean that a StatefulSet has replaced the pod with one of the same name on another
+    // node. If the uid has changed, the old pod is gone and the eviction counts as done.
     const now = hasCode(error, 409) ? await request<Pod>(objectPath(ref), { signal }) : undefined;
     if (now === undefined || now.metadata.uid === uid) throw error;
   }

@@ -5,7 +5,10 @@ import { hasCode, isTransient, messageOf } from '../../api/errors.ts';
 
 type Plan = {
   readonly evict: readonly Pod[];
-  /** Pods of DaemonSets would come back at once, and mirror pods cannot be evicted. */
+  /**
+   * Pods that are not evicted: DaemonSet pods would come back at once, and mirror pods cannot be
+   * evicted.
+   */
   readonly stay: readonly Pod[];
   /** Among `evict`: those that no controller will replace. */
   readonly unmanaged: readonly Pod[];
@@ -25,7 +28,7 @@ type Evictor = {
 
 const EVICTIONS_AT_ONCE_MAX = 8;
 
-/** Sorts the pods of a node. A finished pod is evicted without a warning, whoever owns it. */
+/** Classifies the pods of a node. A finished pod is evicted without a warning, whoever owns it. */
 export function planDrain(pods: readonly Pod[]): Plan {
   const controllerOf = (pod: Pod) => pod.metadata.ownerReferences?.find((one) => one.controller);
   const isActive = ({ status }: Pod) => status?.phase !== 'Succeeded' && status?.phase !== 'Failed';
@@ -42,7 +45,10 @@ export function planDrain(pods: readonly Pod[]): Plan {
   };
 }
 
-/** Ends when every pod is evicted or has failed, or at the signal. A budget may hold it for ever. */
+/**
+ * Resolves when every pod is evicted or has failed, or when the signal aborts. A
+ * PodDisruptionBudget can keep it waiting forever.
+ */
 export async function evictAll(pods: readonly Pod[], evictor: Evictor): Promise<void> {
   let queue = [...pods];
   while (queue.length > 0 && !evictor.signal.aborted) {
@@ -64,7 +70,7 @@ export async function evictAll(pods: readonly Pod[], evictor: Evictor): Promise<
 
 function outcomeOfError(error: unknown): Outcome {
   if (hasCode(error, 404)) return { state: 'evicted' };
-  // A 500 is final here: it is the answer for a pod under two budgets.
+  // A 500 is not retried: the API returns it for a pod that two PodDisruptionBudgets select.
   const mayPass = hasCode(error, 409) || (isTransient(error) && !hasCode(error, 500));
   const budget = hasCode(error, 429) ? error.causes[0]?.message : undefined;
   return { state: mayPass ? 'waiting' : 'failed', why: budget ?? messageOf(error) };

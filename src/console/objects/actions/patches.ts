@@ -13,7 +13,7 @@ type Patch = {
   readonly subresource?: string;
 };
 
-/** Throws the API's refusal. */
+/** Sends the patch. Rejects with the API's error. */
 export async function patch(object: KubeObject, { subresource, ...rest }: Patch): Promise<void> {
   const query = { fieldManager: FIELD_MANAGER };
   await request(objectPath(refOf(object), subresource), { method: 'PATCH', query, ...rest });

@@ -12,7 +12,9 @@ type Revision = {
 };
 
 const REVISION = 'deployment.kubernetes.io/revision';
-/** These describe the Deployment or ReplicaSet that bears them, not the revision. */
+/**
+ * Annotations that describe the Deployment or ReplicaSet itself, so a rollback does not copy them.
+ */
 const OWN_ANNOTATIONS = [
   REVISION,
   'deployment.kubernetes.io/revision-history',

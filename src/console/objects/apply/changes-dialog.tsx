@@ -68,7 +68,7 @@ function ChangeView({ change }: { readonly change: Reviewed }) {
   );
 }
 
-/** Two versions of a Secret that tell only which values differ. */
+/** Masks the values in two versions of a Secret, so that a diff shows only which values differ. */
 function hideValues(before: Fields, after: Fields): readonly Fields[] {
   const fieldsAt = (holder: Fields, name: string) => (isFields(holder[name]) ? holder[name] : {});
   return [before, after].map((secret) => {

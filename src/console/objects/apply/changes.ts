@@ -63,7 +63,8 @@ export async function reviewText(text: string, fallback: string) {
 async function reviewObject(body: KubeObject, earlier: KubeObject[], fallback: string) {
   const { apiVersion, kind, metadata } = body;
   if (!metadata.name) throw new Error('An object that is applied needs metadata.name.');
-  // For a kind that the text defines, the scope is not known yet; paths omit what it does not need.
+  // The scope of a kind that the same text defines is not known yet, so assume a namespace. The
+  // request path omits the namespace if the kind turns out to be cluster-scoped.
   const namespace = kindOf(body) ? namespaceOf(body, fallback) : metadata.namespace || fallback;
   const object = { apiVersion, kind, name: metadata.name, ...(namespace && { namespace }) };
   const change = { object, type: 'apply', body } as const;
@@ -72,7 +73,10 @@ async function reviewObject(body: KubeObject, earlier: KubeObject[], fallback: s
   return { ...change, before: undefined, after: essenceOf(body, []), conflicts: [], warnings: [] };
 }
 
-/** Writes in order, unless an object has changed since its review. A failure names what was done. */
+/**
+ * Writes the changes in order, unless an object has changed since its review. If a write fails, the
+ * error names the objects that were already applied.
+ */
 export async function applyChanges(changes: readonly Reviewed[]): Promise<void> {
   for (const { object, before } of changes) {
     const live = await readIfThere(object);

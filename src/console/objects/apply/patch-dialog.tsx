@@ -1,4 +1,4 @@
-/** The review of a remedy's patch. */
+/** Lets the user review and apply the patch that a diagnosis proposes as a remedy. */
 
 import '../objects.css';
 import { useEffect, useState } from 'preact/hooks';
@@ -8,7 +8,9 @@ import { toast } from '../../ui/toast.tsx';
 import { type Reviewed, reviewChange } from './changes.ts';
 import { ChangesDialog } from './changes-dialog.tsx';
 
-/** Shows nothing until the dry run has answered. A refusal is a toast. */
+/**
+ * Shows nothing until the dry run has answered. If the dry run fails, shows the error as a toast.
+ */
 export function PatchDialog(props: { readonly patch: ObjectPatch; readonly onClose: () => void }) {
   const { patch, onClose } = props;
   const [reviewed, setReviewed] = useState<Reviewed>();

@@ -1,4 +1,4 @@
-/** Runs what a button starts, one at a time, and keeps its failure for display. */
+/** Runs a button's asynchronous work, one run at a time, and keeps its error for display. */
 
 import { useRef, useState } from 'preact/hooks';
 import { messageOf } from '../../api/errors.ts';

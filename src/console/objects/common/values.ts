@@ -6,7 +6,7 @@ export type Fields = Record<string, unknown>;
 
 /** The name under which `managedFields` records the console's writes. */
 export const FIELD_MANAGER = 'skein-console';
-/** A copy of the whole object, and so of a Secret's values. */
+/** kubectl's annotation with a copy of the whole object. For a Secret it contains the values. */
 export const LAST_APPLIED = 'kubectl.kubernetes.io/last-applied-configuration';
 
 /** Whether the value is a JSON object. */

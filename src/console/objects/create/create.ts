@@ -11,10 +11,13 @@ import { problemsOf, write } from '../editor/writes.ts';
 
 export type Item = Manifest & { readonly value: KubeObject };
 
-/** A new definition's kind is served a moment after its creation. */
+/** Discovery is polled, because a new CRD's kind is served only a moment after its creation. */
 const DISCOVERY_ATTEMPTS_MAX = 20;
 const DISCOVERY_PAUSE_MS = 250;
-/** Admission looks these objects up, and so refuses a dry run before they exist. */
+/**
+ * Fields that refer to other objects. Admission looks those objects up, and refuses a dry run if
+ * they do not exist yet.
+ */
 const REFERENCES = [
   'spec.serviceAccountName',
   'spec.priorityClassName',
@@ -22,7 +25,10 @@ const REFERENCES = [
   'roleRef.name',
 ];
 
-/** `namespace` is for objects that name none. Both lists are filled if a write fails midway. */
+/**
+ * Creates the objects in `text`. `namespace` is used for objects that name none. If a write fails
+ * midway, the result has both `created` objects and `problems`.
+ */
 export async function createAll(
   text: string,
   namespace: string,
@@ -70,7 +76,10 @@ export function itemsOf(text: string): { items: Item[]; problems: Problem[] } {
   return { items: all as Item[], problems };
 }
 
-/** The dry run, as far as it can go while the `earlier` objects of the text do not exist. */
+/**
+ * Does a dry run of `object`. The `earlier` objects of the same text do not exist yet, so errors
+ * that their absence may cause are ignored.
+ */
 export async function tryOut(
   object: KubeObject,
   earlier: KubeObject[],
@@ -86,7 +95,8 @@ export async function tryOut(
   const defines = (one: KubeObject) =>
     `${valueAt(one, 'spec.names.kind')}.${valueAt(one, 'spec.group')}` === groupKindOf(object);
   if (kindOf(object) === undefined && earlier.some(defines)) return;
-  // The fields can be validated in any namespace, but its other answers mean nothing.
+  // If the same text creates the object's namespace, do the dry run in `default`. That validates
+  // the fields, but a 403, 404 or 409 from there means nothing.
   const elsewhere = namespace && namesakes(namespace).some(({ kind }) => kind === 'Namespace');
   const refers = REFERENCES.map((path) => valueAt(object, path)).some(
     (referred) => referred !== undefined && namesakes(referred).length > 0,

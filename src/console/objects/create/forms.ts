@@ -12,7 +12,7 @@ export type FormField = {
   readonly type?: 'number' | 'lines' | 'checkbox' | readonly string[];
   readonly required?: boolean;
   readonly hint?: string;
-  /** The checkbox that this field depends on. */
+  /** The name of a checkbox. This field is shown only while that checkbox is checked. */
   readonly shownIf?: string;
 };
 
@@ -22,7 +22,10 @@ export type Form = {
   readonly label: string;
   readonly fields: readonly FormField[];
   readonly initial?: Values;
-  /** Throws an Error that names the field and the remedy. Validation is left to the API. */
+  /**
+   * Builds the objects. For input that it cannot parse, throws an Error that names the field and
+   * the remedy. All other validation is left to the API.
+   */
   build(values: Values): Fields[];
 };
 

@@ -4,7 +4,7 @@ import type { Kind } from '../../api/types.ts';
 import { type Fields, groupKindOf } from '../common/values.ts';
 import type { KindSchema, Path } from '../editor/schema.ts';
 
-/** Required fields may refer to their own type. */
+/** Limits the recursion, because a required field may refer to its own type. */
 const DEPTH_MAX = 8;
 const EMPTY: Readonly<Record<string, unknown>> = { integer: 0, number: 0, boolean: false };
 
@@ -17,7 +17,7 @@ const workload = {
 const job = { template: { spec: { restartPolicy: 'Never', containers } } };
 const backend = { service: { name: '', port: { number: 80 } } };
 
-/** The schemas of these kinds require less than a useful object needs. */
+/** Fixed bodies for kinds whose required fields alone would not make a useful object. */
 const BODIES: Readonly<Record<string, Fields>> = {
   Pod: { spec: { containers } },
   Service: { spec: { selector: labels, ports: [{ port: 80, targetPort: 8080 }] } },
@@ -44,7 +44,7 @@ export function skeletonOf(kind: Kind, schema: KindSchema, namespace: string): F
     ...(blankAt(schema, []) as Fields),
     ...(schema.at(['spec']) && { spec: blankAt(schema, ['spec']) }),
   };
-  // The head comes first, and wins over a blank `metadata`.
+  // Assign `head` twice, so that its fields come first and also replace a blank `metadata`.
   return Object.assign({ ...head }, body, head);
 }
 

@@ -4,7 +4,7 @@ import type { KindRef } from '../../api/types.ts';
 import type { Path } from './schema.ts';
 
 type Cursor = {
-  /** Of the document that the cursor is in. */
+  /** The apiVersion and kind of the YAML document that the cursor is in. */
   readonly of: KindRef;
   /** The mapping that the line belongs to. */
   readonly parent: Path;

@@ -6,7 +6,7 @@ import { Text } from '@codemirror/state';
 type Line = { readonly type: 'same' | 'removed' | 'added' | 'skipped'; readonly text: string };
 
 const CONTEXT_LINES = 4;
-/** Beyond this the diff gets coarser instead of slower. */
+/** The diff's scan limit. Beyond it, the diff gets coarser instead of slower. */
 const SCAN_MAX = 5000;
 
 /** The changed lines with some around them; none if the texts are equal. Both end in a newline. */

@@ -1,6 +1,7 @@
 /**
- * Keeps unsaved text. A link asks before it leaves a draft, and so does closing the tab. The history
- * buttons and the palette cannot be stopped, so the draft waits in memory for the user's return.
+ * Keeps unsaved text. Following a link or closing the tab asks for confirmation first. Navigation
+ * by the history buttons or the palette cannot be intercepted, so the draft stays in memory until
+ * the user returns.
  */
 
 import { signal } from '@preact/signals';

@@ -21,10 +21,13 @@ export type Review = Edit & {
   readonly warnings: readonly string[];
 };
 
-/** A controller may write the status between the read and the write. */
+/** A conflict is retried, because a controller may write the status between our read and write. */
 const ATTEMPTS_MAX = 5;
 
-/** The object with all its digits, and without `managedFields`, which a write then leaves alone. */
+/**
+ * Reads the object without rounding large integers. `managedFields` is removed, so that writing the
+ * object back leaves that field unchanged.
+ */
 export async function readExactly(ref: ObjectRef, resourceVersion?: '0'): Promise<KubeObject> {
   const response = await send(objectPath(ref), { query: { resourceVersion } });
   const read = readJson(await response.text()) as KubeObject;
@@ -63,7 +66,7 @@ async function withLatest<T>(
   if (!isFields(mine) || !isFields(mine['metadata'])) {
     throw new Error('The text must be an object with apiVersion, kind and metadata.');
   }
-  // The user may have removed or changed these two, and the write depends on them.
+  // Restore `uid` and `resourceVersion`: the user may have edited them, and the write needs them.
   const { uid, resourceVersion } = base.metadata;
   const pinned = { ...mine, metadata: { ...mine['metadata'], uid, resourceVersion } };
   for (let attempt = 1; ; attempt++) {

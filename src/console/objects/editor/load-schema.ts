@@ -5,12 +5,15 @@ import { request } from '../../api/request.ts';
 import type { KindRef } from '../../api/types.ts';
 import { KindSchema, type Schemas } from './schema.ts';
 
-/** A definition may change while the console is open. */
+/** How long a schema is cached. A CRD may change while the console is open. */
 const DOCUMENT_AGE_MS_MAX = 60_000;
 
 const documents = new Map<string, Promise<Schemas>>();
 
-/** Never rejects: without a schema there is no help, and the dry run still finds every fault. */
+/**
+ * Never rejects. Without a schema the editor offers no help, but the dry run still finds every
+ * error.
+ */
 export async function loadSchema(of: KindRef): Promise<KindSchema> {
   const kind = kindOf(of);
   if (kind === undefined) return new KindSchema({}, of);

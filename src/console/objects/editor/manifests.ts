@@ -1,7 +1,7 @@
 /**
- * Objects as YAML and JSON text, with the scalars that kubectl reads: `0400` is octal, `yes` is
- * true, and an integer keeps all its digits. A test holds this to src/lib/kubernetes-yaml.ts, which
- * needs Node.
+ * Converts between objects and YAML or JSON text. Scalars are read as kubectl reads them: `0400` is
+ * octal, `yes` is true, and an integer keeps all its digits. src/lib/kubernetes-yaml.ts does the
+ * same but needs Node.js; a test checks that the two agree.
  */
 
 import {
@@ -19,7 +19,7 @@ import {
 import { messageOf } from '../../api/errors.ts';
 import { isFields } from '../common/values.ts';
 
-/** A fault, and the offsets of the text that it is about. */
+/** An error, and the offsets of the text that it is about. */
 export type Problem = { readonly from: number; readonly to: number; readonly message: string };
 
 export type Manifest = {
@@ -42,7 +42,7 @@ const YAML_1_1 = [
   scalar('float', /^[-+]?\d[\d_]*(?:\.[\d_]*)?(?:[eE][-+]?\d+)?$/, (text) =>
     Number(text.replaceAll('_', '')),
   ),
-  // Strings to Kubernetes but not to other parsers, so they are written in quotes.
+  // Kubernetes reads these as strings but other YAML parsers do not, so they are written in quotes.
   scalar('timestamp', /^\d{4}-\d\d?-\d\d?(?:[Tt ]|$)/, (text) => text),
   scalar('int', /^[-+]?\d[\d_]*(?::[0-5]?\d)+(?:\.[\d_]*)?$/, (text) => text),
   { tag: 'tag:yaml.org,2002:binary', resolve: textOfBase64 },
@@ -60,7 +60,7 @@ function textOfBase64(text: string): string {
   return new TextDecoder().decode(Uint8Array.from(atob(text), (char) => char.charCodeAt(0)));
 }
 
-/** The documents of a text that are not empty, and the faults of its syntax. Never throws. */
+/** Returns the non-empty documents of a text, and its syntax errors. Never throws. */
 export function readManifests(text: string): { manifests: Manifest[]; problems: Problem[] } {
   const manifests: Manifest[] = [];
   const problems: Problem[] = [];
@@ -79,7 +79,10 @@ export function readManifests(text: string): { manifests: Manifest[]; problems: 
   return { manifests, problems };
 }
 
-/** Keys may contain dots, so the path is matched against the keys that are there. */
+/**
+ * Finds the text range of a field path. Keys may contain dots, so the path cannot simply be split;
+ * it is matched against the keys in the document.
+ */
 function locate(document: Document, field: string): { from: number; to: number } {
   let node: unknown = document.contents;
   let marked: unknown = isMap(node) ? node.items[0]?.key : node;
@@ -110,7 +113,7 @@ export function writeYaml(...values: readonly unknown[]): string {
   return values.map((value) => stringify(value, STYLE)).join('---\n');
 }
 
-/** As JSON.parse, but an integer that a number would round becomes a bigint. */
+/** Like JSON.parse, but an integer too large for a number becomes a bigint. */
 export function readJson(text: string): unknown {
   return /[:,[]\s*-?\d{16,}\s*[,\]}]/.test(text) ? parse(text, SCHEMA) : JSON.parse(text);
 }

@@ -10,7 +10,10 @@ type Versions = {
   readonly theirs: unknown;
 };
 
-/** Both sides' changes. Where both changed a field, the user's value stays and the path is listed. */
+/**
+ * Merges both sides' changes. If both changed a field, the user's value wins and the field's path
+ * is listed in `conflicts`.
+ */
 export function mergeEdit(versions: Versions): { merged: unknown; conflicts: string[] } {
   const conflicts: string[] = [];
   return { merged: merge(versions, '', conflicts), conflicts };
@@ -36,7 +39,10 @@ function merge({ base, mine, theirs }: Versions, path: string, conflicts: string
   return isList ? entries.map(([, value]) => value) : Object.fromEntries(entries);
 }
 
-/** Containers, variables and volumes are told apart by name. Any other list is one value. */
+/**
+ * Indexes a list by `name`, as for containers, variables and volumes. Returns undefined for a list
+ * without unique names, which is then merged as a single value.
+ */
 function itemsByName(list: unknown): Map<string, unknown> | undefined {
   if (!Array.isArray(list) || !list.every(isFields)) return undefined;
   const items = new Map(list.map((item) => [String(item['name'] ?? ''), item]));

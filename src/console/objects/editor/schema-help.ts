@@ -10,7 +10,9 @@ import { type Problem, readManifests } from './manifests.ts';
 
 const describe = StateEffect.define<Tooltip | null>();
 
-/** The description that the keyboard asked for. It goes when the cursor or the focus moves. */
+/**
+ * The description tooltip that was opened by keyboard. It closes when the cursor or focus moves.
+ */
 const description = StateField.define<Tooltip | null>({
   create: () => null,
   update(shown, { effects, docChanged, selection }) {
@@ -29,7 +31,7 @@ export const schemaHelp: Extension = [
   keymap.of(['F1', 'Mod-i'].map((key) => ({ key, run: describeAtCursor }))),
 ];
 
-/** Faults of syntax, unknown fields and wrong types. */
+/** Finds syntax errors, unknown fields and wrong types. */
 export async function problemsIn(text: string): Promise<Problem[]> {
   const { manifests, problems } = readManifests(text);
   for (const { value, problemAt } of manifests) {
@@ -42,7 +44,8 @@ export async function problemsIn(text: string): Promise<Problem[]> {
 async function complete(context: CompletionContext) {
   const word = context.matchBefore(/[\w-]*/);
   const { of, parent, key, inValue } = cursorAt(context.state.doc.toString(), context.pos);
-  // Unasked, a list on an empty line would take the Enter that was meant to start the next one.
+  // Do not open the completion list on an empty line unless asked. It would capture the Enter key
+  // that was meant to start the next line.
   if (word === null || (!/^\w/.test(word.text) && !context.explicit)) return null;
   const schema = await loadSchema(of);
   const field = schema.at(inValue && key !== undefined ? [...parent, key] : parent);

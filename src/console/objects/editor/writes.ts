@@ -17,7 +17,7 @@ type Write = {
   readonly onWarning?: (text: string) => void;
 };
 
-/** The API names these fields only in its message, not as causes. */
+/** Finds unknown, duplicate and mistyped fields, which the API names only in its message. */
 const FIELD_IN_MESSAGE = /(?:unknown|duplicate) field "([^"]+)"|struct field \w*\.(\S+) of type/g;
 
 /** Writes with strict field validation, and returns the object as stored. Throws ApiError. */
@@ -33,7 +33,10 @@ export async function write(path: string, object: unknown, options: Write): Prom
   return readJson(await response.text()) as KubeObject;
 }
 
-/** At least one problem. Those without a field stand at the start of the manifest. */
+/**
+ * Converts an error to at least one problem. A problem without a field is placed at the start of
+ * the manifest.
+ */
 export function problemsOf(error: unknown, { problemAt }: Manifest): Problem[] {
   const causes = error instanceof ApiError ? error.causes.filter(({ field }) => field) : [];
   if (causes.length > 0) {

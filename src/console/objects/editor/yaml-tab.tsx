@@ -27,7 +27,7 @@ export function YamlTab({ object }: { readonly object: KubeObject }) {
   const [exact, setExact] = useState<KubeObject | Error>();
   useEffect(() => {
     let wanted = true;
-    // The watch's copy has passed through JSON.parse, which rounds large integers.
+    // Read the object again: the watch's copy went through JSON.parse, which rounds large integers.
     void readExactly(refOf(object), '0')
       .catch(asError)
       .then((read) => wanted && setExact((old) => (read instanceof Error ? (old ?? read) : read)));

@@ -37,7 +37,7 @@ export function environmentOf({ envFrom = [], env = [] }: Container): Setting[] 
   ];
 }
 
-/** By the path in the container. `volumes` are those of the pod. */
+/** Describes the mounts, each named by its path in the container. `volumes` are the pod's. */
 export function mountsOf(
   { volumeMounts = [], volumeDevices = [] }: Container,
   volumes: readonly Volume[] = [],
@@ -118,7 +118,9 @@ function probeAction({ httpGet, tcpSocket, grpc, exec }: Probe): Phrase[] {
   return ['runs ', { code: words.join(' ') }];
 }
 
-/** The API has set the defaults of all fields but the delay. */
+/**
+ * Describes the timing. The API has filled in defaults for all fields but `initialDelaySeconds`.
+ */
 function probeTiming(probe: Probe): string {
   const { initialDelaySeconds, periodSeconds, timeoutSeconds, failureThreshold, successThreshold } =
     probe;

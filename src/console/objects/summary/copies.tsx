@@ -14,7 +14,7 @@ import { groupKindOf, valueAt } from '../common/values.ts';
 
 const DRIVER = 'replicated.skein.io';
 const COLUMNS = ['Node', 'State', 'Progress', 'Details'];
-/** The state of a copy also depends on its node, so it cannot be watched. */
+/** The state of a copy also depends on its node, so it cannot be watched and is polled. */
 const REFRESH_MS = 2000;
 
 const TONES: Readonly<Record<CopyState, Tone>> = {
@@ -28,7 +28,7 @@ const TONES: Readonly<Record<CopyState, Tone>> = {
   InDoubt: 'error',
 };
 
-/** Nothing for other objects, and for a user who may not get the ReplicatedVolume. */
+/** Renders nothing for unrelated objects, or if the user may not get the ReplicatedVolume. */
 export function Copies({ object }: { readonly object: KubeObject }) {
   const name = volumeNameOf(object);
   const path = name && `/skein/v1/volumes/${encodeURIComponent(name)}`;

@@ -143,7 +143,9 @@ export function factsOf(object: KubeObject): Fact[] {
     .slice(0, OTHER_FACTS_MAX);
 }
 
-/** Resources with their bytes in the unit that suits them, and without huge pages that are none. */
+/**
+ * Formats byte quantities in a suitable unit, and omits those that are zero, such as huge pages.
+ */
 function readable(resources: Readonly<Record<string, string | number>> = {}) {
   return Object.fromEntries(
     Object.entries(resources).flatMap(([name, quantity]) => {
