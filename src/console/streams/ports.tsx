@@ -43,7 +43,7 @@ export function Ports({ object: { metadata, spec } }: { readonly object: Pod | S
           <div class="row">
             <strong>{port}</strong>
             <span class="muted">{label}</span>
-            {/* Not offered in a site's console: a hub does not serve the pages of a site's pods. */}
+            {/* Hidden in a site's console: a hub does not serve the pages of a site's pods. */}
             {mayOpen &&
               site === undefined &&
               (['http', 'https'] as const).map((scheme) => (
