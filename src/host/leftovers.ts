@@ -19,7 +19,7 @@ type Row = {
   readonly paths: readonly string[];
   /** Whether the path is a leftover. Default: whether it exists. */
   readonly holds?: (path: string) => Promise<boolean>;
-  /** The rest of the message, which begins with the path. */
+  /** The text that follows the path in the message. */
   readonly what: string;
   readonly remedy: string;
 };

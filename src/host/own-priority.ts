@@ -17,7 +17,7 @@ import type { Logger } from '../lib/logger.ts';
 import { exists } from '../lib/missing-files.ts';
 import { UNIT } from './node-process.ts';
 
-/** The kubelet's value. Only processes that are exempt from the OOM killer rank lower. */
+/** The kubelet's value. Only -1000, which exempts a process from the OOM killer, is lower. */
 export const OOM_SCORE_ADJUST = -999;
 /** Ten times the default weight of a cgroup, for CPU and I/O, in units of cgroup v2. */
 export const GROUP_WEIGHT = 1000;

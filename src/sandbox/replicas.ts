@@ -115,8 +115,8 @@ export class Replicas {
   }
 
   /**
-   * Starts the named node, or all nodes without a name, skipping those that already run. Resolves
-   * with the names of the nodes that it started.
+   * Starts the node `name`, or all nodes if `name` is undefined, skipping those that already run.
+   * Resolves with the names of the nodes that it started.
    */
   async start(name: string | undefined): Promise<string[]> {
     const plans = name === undefined ? this.#plans : [this.#named(name)];

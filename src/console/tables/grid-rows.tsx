@@ -100,7 +100,7 @@ function placeOf({ activeColumn, activeId }: Shared, column: number) {
   };
 }
 
-/** A row's checkbox. It has no handler, because the grid handles clicks on the whole cell. */
+/** A selection checkbox. It has no handler, because the grid handles clicks on the whole cell. */
 function Tick(props: { readonly label: string; readonly selected: boolean | 'some' }) {
   return (
     <input

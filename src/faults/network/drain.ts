@@ -5,7 +5,7 @@ import type { Effect } from './effect.ts';
 import { expireCommand } from './tables.ts';
 
 const DRAIN = 'drain';
-/** The longest wait. All of a lease's undo commands together have 5 s. */
+/** The longest delay that is waited for. All of a lease's undo commands together have 5 s. */
 const DELAY_MS_MAX = 2000;
 const MARGIN_MS = 100;
 

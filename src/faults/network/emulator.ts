@@ -83,7 +83,7 @@ function happens(chance: Chance | undefined, random: () => number): () => boolea
   return () => draw() * 100 < chance.percent;
 }
 
-/** Flips one random bit after the Ethernet header, which is needed to route the frame back. */
+/** Flips one random bit. The Ethernet header stays intact, because it routes the frame back. */
 function withFlippedBit(frame: Buffer, random: () => number): Buffer {
   const copy = Buffer.from(frame);
   const bit = Math.floor(random() * (copy.length - ETHERNET_HEADER_BYTES) * 8);

@@ -43,7 +43,8 @@ export async function serve<Fault>(
 ): Promise<never> {
   const ended = new AbortController();
   process.on('SIGTERM', () => ended.abort());
-  // Drop the OOM protection and CPU priority inherited from the node: pods must not rank lower.
+  // This process inherits the node's OOM protection and CPU priority. Drop both, so that it never
+  // has precedence over pods.
   writeFileSync('/proc/self/oom_score_adj', '1000');
   setPriority(0);
   const counters = { ...(await readReport('.'))?.counters };

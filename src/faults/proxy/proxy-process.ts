@@ -78,7 +78,8 @@ async function takeSlot(kind: string): Promise<number> {
 }
 
 function limitResources(): void {
-  // Drop the OOM protection and CPU priority inherited from the node: pods must not rank lower.
+  // This process inherits the node's OOM protection and CPU priority. Drop both, so that it never
+  // has precedence over pods.
   writeFileSync('/proc/self/oom_score_adj', '1000');
   setPriority(0);
   // RLIMIT_DATA also counts memory that V8 has reserved but not used. That amount depends on the
