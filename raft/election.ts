@@ -62,7 +62,13 @@ function broadcastVoteRequest(core: Core, type: VoteRequest['type'], transfer: b
   for (const to of new Set([...voters, ...votersOutgoing])) {
     if (to === core.id) continue;
     const message: VoteRequest = {
-      ...{ type, from: core.id, to, term, lastIndex, lastTerm, transfer },
+      type,
+      from: core.id,
+      to,
+      term,
+      lastIndex,
+      lastTerm,
+      transfer,
       ...knownCommit(core),
     };
     // Voters rely on the log and the term that we claim. If a crash lost either, a late vote could

@@ -81,8 +81,14 @@ export function handleSnapshot(core: Core, message: Snapshot): void {
 export function correctOldLeader(core: Core, to: NodeId): void {
   const { id: from, term, log } = core;
   sendAfterPersist(core, {
-    ...{ type: 'append-response', from, to, term, index: log.commit },
-    ...{ reject: false, hintIndex: 0 as LogIndex, hintTerm: 0 as Term },
+    type: 'append-response',
+    from,
+    to,
+    term,
+    index: log.commit,
+    reject: false,
+    hintIndex: 0 as LogIndex,
+    hintTerm: 0 as Term,
   });
 }
 
@@ -96,8 +102,14 @@ export function adoptConfig(core: Core, confState: ConfState, index: LogIndex): 
 function acknowledge(core: Core, to: NodeId, index: LogIndex): void {
   const { id: from, term } = core;
   const answer: AppendResponse = {
-    ...{ type: 'append-response', from, to, term, index },
-    ...{ reject: false, hintIndex: 0 as LogIndex, hintTerm: 0 as Term },
+    type: 'append-response',
+    from,
+    to,
+    term,
+    index,
+    reject: false,
+    hintIndex: 0 as LogIndex,
+    hintTerm: 0 as Term,
   };
   const queued = core.messagesAfterPersist;
   const last = queued[queued.length - 1];

@@ -130,7 +130,9 @@ export function createNodeAgents(deps: NodeAgentsDeps, options: NodeAgentsOption
   );
   const runningPods = async () =>
     (await import('./pods/running-pods.ts')).runningPodsOf({
-      ...{ ...deps, root: options.pods.root, runtime: deps.pods.runtime },
+      ...deps,
+      root: options.pods.root,
+      runtime: deps.pods.runtime,
       networks: () => sandboxesOf(podNetwork),
     });
   const housekeeping = [createImageFolderAgent(deps, options.imageFolder)];

@@ -82,7 +82,9 @@ export function trustBundle(keys: ClusterKeys): string {
 export function signingKeysOf(keys: SigningKeys): SigningKeys {
   const { caCertificatePem, caKeyPem, tokenKeyPem, crossCertificatePems } = keys;
   return {
-    ...{ caCertificatePem, caKeyPem, tokenKeyPem },
+    caCertificatePem,
+    caKeyPem,
+    tokenKeyPem,
     ...(crossCertificatePems && { crossCertificatePems }),
   };
 }

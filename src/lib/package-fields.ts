@@ -85,6 +85,7 @@ async function readRpm(path: string): Promise<Written> {
     architecture: field(TAGS.arch),
     levels: values(TAGS.provided)[values(TAGS.provides).indexOf(LEVELS_CAPABILITY)] ?? '',
     installedBytes: Number(field(TAGS.size) || field(TAGS.longSize)),
-    ...{ depends: '', conflicts: '' },
+    depends: '',
+    conflicts: '',
   };
 }

@@ -208,7 +208,9 @@ class Libp2pMesh implements MeshNode {
       });
     });
     const circuits = new Circuits({
-      ...{ host, log: this.#log, limits: this.#limits },
+      host,
+      log: this.#log,
+      limits: this.#limits,
       isAdmitted: (peer) => this.#admission.isAdmitted(peer),
       isWorker: (peer) => table.onDemandRole(peer) === 'worker',
       isReplica: (peer) => this.#admission.isMember(peer) && !this.#isWitness(peer),

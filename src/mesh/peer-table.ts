@@ -237,7 +237,10 @@ export class PeerTable {
   #createLink(entry: Entry, connection: Connection, hello: LinkOptions['hello']): Link {
     const { self, clock, limits, metered, isWitness, paths } = this.#options;
     const link: Link = new Link(connection, {
-      ...{ clock, limits, hello, isWitness },
+      clock,
+      limits,
+      hello,
+      isWitness,
       check: (_link, remote) => this.#checkHello(entry, remote),
       onRefused: (refusal) => {
         // `onRefused` ends this process. A worker or a witness must not be able to cause that, so

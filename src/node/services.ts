@@ -86,7 +86,14 @@ export async function startServices(
   await begin('api');
   const secrets = new SecretsAtRest(
     {
-      ...{ store, encryption: core.state.encryption, keyring, mesh, consensus, clock, random, log },
+      store,
+      encryption: core.state.encryption,
+      keyring,
+      mesh,
+      consensus,
+      clock,
+      random,
+      log,
       outdatedSnapshots: () => ownOutdatedSnapshots(context),
     },
     { takeOver: config.secretsEncryption },
@@ -138,7 +145,11 @@ export async function startServices(
       images,
       health: () => health.report(),
     }),
-    ...{ authorizer, journal, diagnostics, status, streamsOf },
+    authorizer,
+    journal,
+    diagnostics,
+    status,
+    streamsOf,
     objects: { verbs: local.ownVerbs, kinds: local.kinds, store },
     apiServer: apiServer.promise,
     workerOf: (peer) => gateway.workerOf(peer),
@@ -256,7 +267,9 @@ async function createAgents(
     context.simulation?.createAgents(basics) ??
     createNodeAgents(
       {
-        ...{ ...basics, metrics, ruleHealth },
+        ...basics,
+        metrics,
+        ruleHealth,
         site: core.site,
         images: images.loaded,
         linkLost: () => shared.links.emit('lost'),
@@ -310,7 +323,14 @@ export function serveJoining(
   const hasPods = async (node: string) =>
     (await client.list('Pod', { fieldSelector: `spec.nodeName=${node}` })).items.length > 0;
   const accepting = {
-    ...{ cluster, keyring, store, consensus, log, isAlive, hasPods, remove },
+    cluster,
+    keyring,
+    store,
+    consensus,
+    log,
+    isAlive,
+    hasPods,
+    remove,
     replicasMax: config.replicasMax,
   };
   const endJoin = serveJoin(mesh, {

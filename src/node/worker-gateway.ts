@@ -46,7 +46,10 @@ export function openGateway(
   const { clock, random, log } = shared;
   const calls = { verbs: local.ownVerbs, authorizer: local.memberAuthorizer, confinesNodes: true };
   const gateway = new Gateway({
-    ...{ mesh, store, clock, log },
+    mesh,
+    store,
+    clock,
+    log,
     clusterId: core.cluster.clusterId,
     hasLeader: () => consensus.status().leader !== undefined,
     mayWorkersServe: () => consensus.levels().level >= WORKER_SERVING_LEVEL,
@@ -73,7 +76,11 @@ export function watchWorkers(
   replicas: NodeLiveness,
 ): NodeLiveness {
   const liveness = new ClusterLiveness({
-    ...{ mesh, store, consensus, clock, replicas },
+    mesh,
+    store,
+    consensus,
+    clock,
+    replicas,
     followOwn: (listener) => gateway.followAttendance(listener),
   });
   stops.add('liveness of workers', async () => liveness.stop());

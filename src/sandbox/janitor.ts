@@ -15,7 +15,9 @@ export type Janitor = {
 export function startJanitor(cleanup: string, argument: string): Janitor {
   const script = `trap '' HUP INT TERM; read -r _; ${cleanup}`;
   const shell = spawn('/bin/sh', ['-c', script, 'skein-sandbox-janitor', argument], {
-    ...{ cwd: '/', env: { PATH: process.env['PATH'] }, detached: true },
+    cwd: '/',
+    env: { PATH: process.env['PATH'] },
+    detached: true,
     stdio: ['pipe', 'ignore', 'ignore'],
   });
   const ended = once(shell, 'exit');

@@ -38,10 +38,21 @@ export function settingsOf(plan: ReplicaPlan): Partial<Record<SettingKey, unknow
   const { node, dataDir, apiPort, meshPort } = plan;
   const absent = join(dataDir, 'absent');
   return {
-    ...{ dataDir, nodeName: node.name, clusterName: 'skein-sandbox' },
-    ...{ advertiseAddress: LOOPBACK, bindAddress: LOOPBACK, apiPort, meshPort, kubeletPort: 0 },
-    ...{ clusterCidr: '198.18.0.0/16', serviceCidr: '198.19.0.0/16', localDiscovery: 'off' },
-    ...{ dockerSocket: absent, cniConfDir: absent, writeKubeconfig: false, snapshots: 'off' },
+    dataDir,
+    nodeName: node.name,
+    clusterName: 'skein-sandbox',
+    advertiseAddress: LOOPBACK,
+    bindAddress: LOOPBACK,
+    apiPort,
+    meshPort,
+    kubeletPort: 0,
+    clusterCidr: '198.18.0.0/16',
+    serviceCidr: '198.19.0.0/16',
+    localDiscovery: 'off',
+    dockerSocket: absent,
+    cniConfDir: absent,
+    writeKubeconfig: false,
+    snapshots: 'off',
     anonymousAuth: false,
     defaultTolerationSeconds: TOLERATION_SECONDS,
   };

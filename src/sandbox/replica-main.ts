@@ -45,14 +45,25 @@ async function start(): Promise<void> {
   const [order] = await ordered;
   await mkdir(config.dataDir, { recursive: true, mode: 0o700 });
   await replicaRole(thread).start({
-    ...{ ...order, config, given, paths: dataPaths(config.dataDir), features: [] },
+    ...order,
+    config,
+    given,
+    paths: dataPaths(config.dataDir),
+    features: [],
     shared: {
-      ...{ clock, random: entropyRandom(), log, metrics: createMetrics() },
-      ...{ links: new EventEmitter(), priorityProblem: undefined },
+      clock,
+      random: entropyRandom(),
+      log,
+      metrics: createMetrics(),
+      links: new EventEmitter(),
+      priorityProblem: undefined,
     },
     simulation: simulationOf(plan.node),
-    ...{ stops: new StopList(log, clock), signal: new AbortController().signal },
-    ...{ begin: async () => {}, onRemoved: fail, onFatal: fail },
+    stops: new StopList(log, clock),
+    signal: new AbortController().signal,
+    begin: async () => {},
+    onRemoved: fail,
+    onFatal: fail,
   });
 }
 

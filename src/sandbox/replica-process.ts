@@ -25,7 +25,9 @@ export const logOf = ({ dataDir }: ReplicaPlan): string => `${dataDir}.log`;
 export function launchReplica(plan: ReplicaPlan, hold: Writable): ReplicaProcess {
   const log = openSync(logOf(plan), 'a', 0o600);
   const child = fork(MAIN, [JSON.stringify(plan)], {
-    ...{ cwd: '/', env: environmentOf(plan, process.env), detached: true },
+    cwd: '/',
+    env: environmentOf(plan, process.env),
+    detached: true,
     stdio: ['ignore', log, log, 'ipc', hold],
   });
   closeSync(log);

@@ -19,8 +19,14 @@ const ignore = (): void => {};
 /** Stubs for the pod agent's other methods, since a sandbox has no containers. */
 const WITHOUT_CONTAINERS: Omit<PodsAgent, 'name' | 'start' | 'stop'> = {
   streams: { logs: refuse, exec: refuse, attach: refuse, portForward: refuse },
-  ...{ details: refuse, shutDown: refuse, cancelShutdown: ignore, isShuttingDown: () => false },
-  ...{ advertisePort: ignore, imagesArrived: ignore, holdDown: ignore, onReadiness: ignore },
+  details: refuse,
+  shutDown: refuse,
+  cancelShutdown: ignore,
+  isShuttingDown: () => false,
+  advertisePort: ignore,
+  imagesArrived: ignore,
+  holdDown: ignore,
+  onReadiness: ignore,
   logs: { keepWith: ignore, list: refuse },
   observe: async () => new Map(),
   runtimeProblem: () => undefined,
@@ -37,8 +43,12 @@ export function simulationOf(node: HollowSpec): Simulation {
       const running = { name: agent.name, start: () => agent.start(), stop: () => agent.stop() };
       const pods = { ...WITHOUT_CONTAINERS, ...running };
       return {
-        ...{ agents: [pods], pods, problems: {}, podPaths: async () => [] },
-        ...{ runningPods: refuse, spareBytes: refuse },
+        agents: [pods],
+        pods,
+        problems: {},
+        podPaths: async () => [],
+        runningPods: refuse,
+        spareBytes: refuse,
         addresses: { withdraw: async () => {}, resume: ignore },
       };
     },

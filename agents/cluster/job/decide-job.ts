@@ -98,7 +98,12 @@ function conditionsOf(job: Job, count: Count, now: Now): JobCondition[] {
   const present = job.status?.conditions ?? [];
   const at = isoSeconds(now.nowMs);
   const condition = (type: string, reason: string, message: string, status = 'True') => ({
-    ...{ type, status, reason, message, lastProbeTime: at, lastTransitionTime: at },
+    type,
+    status,
+    reason,
+    message,
+    lastProbeTime: at,
+    lastTransitionTime: at,
   });
   if (present.some(({ type }) => ENDINGS.has(type))) return present;
   const outcome = decideOutcome(job, count, now);

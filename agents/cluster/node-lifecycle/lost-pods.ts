@@ -50,8 +50,11 @@ async function markNotReady(
   const { namespace = '', name, uid, resourceVersion } = pod.metadata;
   const condition = {
     ...findCondition(pod, 'Ready'),
-    ...{ type: 'Ready', status: 'False', lastTransitionTime: isoSeconds(clock.nowMs()) },
-    ...{ reason: 'NodeNotReady', message: `Node ${node} is not ready` },
+    type: 'Ready',
+    status: 'False',
+    lastTransitionTime: isoSeconds(clock.nowMs()),
+    reason: 'NodeNotReady',
+    message: `Node ${node} is not ready`,
   };
   const body = { metadata: { uid, resourceVersion }, status: { conditions: [condition] } };
   try {

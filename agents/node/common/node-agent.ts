@@ -214,7 +214,14 @@ class Incarnation {
       );
     };
     this.context = {
-      ...{ client, clock, random, log, nodeName, signal, events, background },
+      client,
+      clock,
+      random,
+      log,
+      nodeName,
+      signal,
+      events,
+      background,
       defer: (cleanup) => void this.#cleanups.push(cleanup),
       reconcile(options) {
         const reconciler = runReconciler({

@@ -190,7 +190,12 @@ export class Kubelet {
     const { signal } = this.#agent;
     const source = apiPodSource({ client, objects }, nodeName, signal);
     const mirrors = runMirrorReconciler({
-      ...{ client, clock, log, random, nodeName, signal },
+      client,
+      clock,
+      log,
+      random,
+      nodeName,
+      signal,
       stateOf: (key) => this.supervisor?.staticState(key) ?? { kind: 'unsettled' },
     });
     this.#agent.background(mirrors.stopped);

@@ -58,7 +58,9 @@ export function createPodsAgent(deps: PodsAgentDeps, options: PodsAgentOptions):
   const metrics = new KubeletMetrics(instruments, deps.clock);
   const log = deps.log.child({ agent: 'pods' });
   const logs: LogKeeping = new LogKeeping({
-    ...{ runtime: metrics.runtime(deps.runtime), clock: deps.clock, log },
+    runtime: metrics.runtime(deps.runtime),
+    clock: deps.clock,
+    log,
     nodeName: options.nodeName,
     podOf: (uid) => agent.current?.supervisor?.pod(uid),
   });

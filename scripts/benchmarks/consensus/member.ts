@@ -47,8 +47,12 @@ const mesh = await thread.startMesh({
 mesh.admit(new Map(config.members.map(([peer, address]) => [peer, [address]])));
 const state = new StoreState({ logger });
 const consensus = await thread.startConsensus(mesh, state, {
-  ...{ root: config.directory, directory: config.directory, clusterId: CLUSTER_ID },
-  ...{ product: 'bench', bootstrap: config.founder, reads: config.reads },
+  root: config.directory,
+  directory: config.directory,
+  clusterId: CLUSTER_ID,
+  product: 'bench',
+  bootstrap: config.founder,
+  reads: config.reads,
   snapshots: config.keepLog ? NEVER : {},
 });
 const store = createReplicatedStore({ state, consensus, clock, random });

@@ -203,7 +203,11 @@ const since = () =>
   `${Math.round(cpuMs() - startCpu)} ms of processor time, ${Math.round(clock.monotonicMs() - startMs)} ms`;
 const system = createActorSystem({ clock, random, logger }, { node: 'bench' });
 const host = createSingletonHost({
-  ...{ system, clock, random, logger, fence: CLUSTER_FENCE },
+  system,
+  clock,
+  random,
+  logger,
+  fence: CLUSTER_FENCE,
   claimFence: (fence, term) => store.claimFence(fence, term),
   onLeadership(listener) {
     listener({ kind: 'gained', term: 1 });

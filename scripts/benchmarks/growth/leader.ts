@@ -129,7 +129,10 @@ export class Leader {
   startControllers(): void {
     const { client, store } = this;
     const host = createSingletonHost({
-      ...{ clock, random, logger, fence: CLUSTER_FENCE },
+      clock,
+      random,
+      logger,
+      fence: CLUSTER_FENCE,
       system: createActorSystem({ clock, random, logger }, { node: 'bench' }),
       claimFence: (fence, term) => store.claimFence(fence, term),
       onLeadership(listener) {

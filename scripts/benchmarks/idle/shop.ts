@@ -39,7 +39,9 @@ export async function openShop(ends: AsyncDisposableStack, lab: BenchLab): Promi
     await create('/apis/networking.k8s.io/v1/namespaces/default/ingresses', { rules });
     await api.pollUntil('/apis/skein.io/v1', 'alertreceivers');
     await api.send('POST', RECEIVERS, {
-      ...{ apiVersion: 'skein.io/v1', kind: 'AlertReceiver', metadata },
+      apiVersion: 'skein.io/v1',
+      kind: 'AlertReceiver',
+      metadata,
       spec: { site: lab.name, url },
     });
     await api.watchUntil(DEPLOYMENTS, ([web]) => web?.status?.readyReplicas === PODS);

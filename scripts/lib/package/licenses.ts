@@ -29,7 +29,8 @@ export async function licensesOf(root: string, paths: readonly string[]): Promis
 export function librariesIn(licenses: string): Library[] {
   const titles = new Map([...licenses.matchAll(TITLE)].map((title) => [title[0], title]));
   return [...titles.values()].map(([, name = '', version = '', license = '']) => ({
-    ...{ name, version },
+    name,
+    version,
     ...(license !== UNNAMED && { license }),
   }));
 }

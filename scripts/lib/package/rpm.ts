@@ -41,7 +41,8 @@ export function packRpm(
 ): Promise<string> {
   return withStage(async (top) => {
     const values = {
-      ...{ VERSION: rpmVersionOf(version), STAGE: stage },
+      VERSION: rpmVersionOf(version),
+      STAGE: stage,
       LEVELS: `${LEVELS_CAPABILITY} = ${OUR_LEVELS.min}-${OUR_LEVELS.max}`,
       SHARED: (await template(root, 'shared.sh')).replaceAll('%', '%%'),
     };

@@ -48,8 +48,12 @@ async function writeAptIndex({ folder, openPgp }: Site): Promise<void> {
     });
   }
   const fields = {
-    ...{ Origin: 'Skein', Label: 'Skein', Suite: SUITE, Codename: SUITE },
-    ...{ Components: 'main', Architectures: architectures.join(' ') },
+    Origin: 'Skein',
+    Label: 'Skein',
+    Suite: SUITE,
+    Codename: SUITE,
+    Components: 'main',
+    Architectures: architectures.join(' '),
   };
   const options = Object.entries(fields).map(
     (field) => `--option=APT::FTPArchive::Release::${field.join('=')}`,

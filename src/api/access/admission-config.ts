@@ -59,8 +59,12 @@ const POD_SECURITY = fields({
   ...header('pod-security.admission.config.k8s.io', 'PodSecurityConfiguration'),
   defaults: v.optional(
     fields({
-      ...{ enforce: level, audit: level, warn: level },
-      ...{ 'enforce-version': version, 'audit-version': version, 'warn-version': version },
+      enforce: level,
+      audit: level,
+      warn: level,
+      'enforce-version': version,
+      'audit-version': version,
+      'warn-version': version,
     }),
     {},
   ),

@@ -58,8 +58,12 @@ export function auditedVerbs(verbs: ApiVerbs, audit: AuditLog): ApiVerbs {
         verbs.deleteCollection(known, target, options, selection);
       const outcome = () => ({ code: 200 });
       return auditWrite(audit, {
-        ...{ verb: 'deletecollection', context, target, body: options },
-        ...{ run, outcome },
+        verb: 'deletecollection',
+        context,
+        target,
+        body: options,
+        run,
+        outcome,
       });
     },
   };

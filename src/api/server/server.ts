@@ -161,7 +161,11 @@ function createHandler(
   });
   return new RequestHandler(
     {
-      ...{ router, authenticator, authorizer, logger, clock },
+      router,
+      authenticator,
+      authorizer,
+      logger,
+      clock,
       metrics: new RequestMetrics(metrics, catalog, clock),
       health,
       audit: components.audit,

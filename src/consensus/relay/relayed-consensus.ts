@@ -241,7 +241,10 @@ function unconfirmed(): SkeinError {
 /** The status of a member before it has contact with a group. */
 function statusBeforeStart(nodeId: NodeId): ConsensusStatus {
   const confState = {
-    ...{ voters: [], votersOutgoing: [], learners: [], learnersNext: [] },
+    voters: [],
+    votersOutgoing: [],
+    learners: [],
+    learnersNext: [],
     autoLeave: false,
   };
   const position = { term: 0 as Term, commit: 0 as LogIndex, applied: 0 as LogIndex };

@@ -68,8 +68,12 @@ function summarize(name: string, node: Node | undefined, pods: readonly Pod[]): 
   const unhealthy = facts.filter(({ tone }) => tone !== 'ok');
   const sum = (resource: Resource) => facts.reduce((total, pod) => total + pod[resource], 0);
   return {
-    ...{ name, node, podCount: pods.length, unhealthy: unhealthy.length },
-    ...{ cpu: sum('cpu'), memory: sum('memory') },
+    name,
+    node,
+    podCount: pods.length,
+    unhealthy: unhealthy.length,
+    cpu: sum('cpu'),
+    memory: sum('memory'),
     pods: [...unhealthy, ...facts.filter(({ tone }) => tone === 'ok')],
   };
 }
@@ -80,7 +84,8 @@ function factsOf(pod: Pod): PlacedPod {
     pod.status?.phase === 'Failed' ? 0 : requestOf(pod, resource);
   const facts = cache.get(pod) ?? {
     ...healthOf(pod),
-    ...{ cpu: held('cpu'), memory: held('memory') },
+    cpu: held('cpu'),
+    memory: held('memory'),
     ref: { ...POD, namespace, name },
     workload: keyOf(workloadOf(pod)),
   };

@@ -128,8 +128,12 @@ function* readWorkloads(client: Client, namespaces: ReadonlySet<string>): Steps<
       policies.filter((policy) => policy.rules[direction] && isolates(policy, endpoint));
     const namespace = client.informer('Namespace').get({ name: endpoint.namespace });
     workloads.set(JSON.stringify(workload), {
-      ...{ workload, ip, endpoint, namespaceLabels: namespace?.metadata.labels ?? {} },
-      ...{ ingress: isolating('ingress'), egress: isolating('egress') },
+      workload,
+      ip,
+      endpoint,
+      namespaceLabels: namespace?.metadata.labels ?? {},
+      ingress: isolating('ingress'),
+      egress: isolating('egress'),
     });
   }
   return [...workloads.values()];

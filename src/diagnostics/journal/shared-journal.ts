@@ -64,7 +64,9 @@ export class SharedJournal implements Journal {
     const entry: JournalEntry = {
       id: `${this.#idPrefix}-${++this.#count}`,
       time: new Date(clock.nowMs()).toISOString(),
-      ...{ topic, subject, text: cut(text, TEXT_CHARS_MAX) },
+      topic,
+      subject,
+      text: cut(text, TEXT_CHARS_MAX),
       ...(lines.length === 0 ? {} : { details: lines }),
     };
     this.#ring.add(entry);

@@ -75,7 +75,12 @@ export function composeOverview(state: ClusterState, survey: Survey, access: Rea
   const advice = access.mayRead(nodeRef('')) && twoMachinesAdvice(state.status);
   const timeline = state.timeline.values().filter(({ subject }) => access.mayRead(subject));
   return {
-    ...{ node, quorum, term, members, workloads: survey.workloads, problems },
+    node,
+    quorum,
+    term,
+    members,
+    workloads: survey.workloads,
+    problems,
     ...(leader && access.mayRead(nodeRef(leader.node)) && { leader: leader.node }),
     problemCount: problems.length - survey.problems.length + survey.problemCount,
     ...(witnesses.length > 0 && { witnesses }),
@@ -133,7 +138,9 @@ function lostVoters(self: string, members: readonly Member[], survey: Survey): P
 
 function witnessesOf({ witnesses = [] }: ClusterState['status']): Witness[] {
   return witnesses.map(({ node, voter, connected, version }) => ({
-    ...{ node, voter, connected },
+    node,
+    voter,
+    connected,
     ...(version !== undefined && { version }),
   }));
 }

@@ -29,7 +29,11 @@ export async function describeMembers(
     const zone = object?.metadata.labels?.[ZONE];
     const match = leader?.progress.find((one) => one.node === peer)?.match;
     return {
-      ...{ node, role, ready, connected, unschedulable: object?.spec?.unschedulable === true },
+      node,
+      role,
+      ready,
+      connected,
+      unschedulable: object?.spec?.unschedulable === true,
       pressure: (object?.status?.conditions ?? [])
         .filter((one) => one.status === 'True' && /Pressure$|Unavailable$/.test(one.type))
         .map(({ type }) => type),

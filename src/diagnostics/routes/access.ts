@@ -27,7 +27,11 @@ export function accessOf(
 ): Access & Pick<Inquiry, 'settle'> {
   const inquiry = new Inquiry(authorizer, clock);
   const attributes = (verb: string, resource: Resource): Attributes => ({
-    ...{ user, verb, subresource: '', namespace: '', name: '' },
+    user,
+    verb,
+    subresource: '',
+    namespace: '',
+    name: '',
     ...resource,
   });
   const may: Access['may'] = (verb, resource) =>

@@ -21,7 +21,8 @@ export type TrafficSources = {
 export function observeTraffic(sources: TrafficSources): Observations {
   const { clock, mesh, client } = sources;
   return new Observations({
-    ...{ clock, mesh },
+    clock,
+    mesh,
     cluster: () => ({ nodes: nodesOf(sources), apiAddress: sources.apiAddress() }),
     podNetworkOf(name) {
       const node = client.informer('Node').get({ name });
@@ -38,7 +39,10 @@ function nodesOf({ status, linkOf }: TrafficSources): Map<string, TrafficNode> {
     members.map(({ node, peer, role, connected, version }) => {
       const { apiPort, isMetered } = linkOf(node);
       const one: TrafficNode = {
-        ...{ peer, apiPort, version, isConnected: connected },
+        peer,
+        apiPort,
+        version,
+        isConnected: connected,
         role: role === 'worker' || role === 'untrusted-worker' ? role : 'replica',
         isMetered: node !== self && (isMetered || isSelfMetered),
       };

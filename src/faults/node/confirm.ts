@@ -58,7 +58,10 @@ function ask(server: string, inquiry: Inquiry, signal: AbortSignal): Promise<Ans
   const { authorityPem: ca, token, name, uid } = inquiry;
   const url = `https://${server}/apis/skein.io/v1/injections/${name}`;
   const options = {
-    ...{ ca, signal, agent: false, headers: { authorization: `Bearer ${token}` } },
+    ca,
+    signal,
+    agent: false,
+    headers: { authorization: `Bearer ${token}` },
     // Every serving certificate has this name, whichever address leads to the node.
     servername: 'kubernetes',
     localPort: INQUIRY_PORTS[0] + (turn++ % PORT_COUNT),

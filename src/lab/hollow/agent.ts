@@ -33,9 +33,19 @@ const FIRST_POD_OFFSET = 2;
 /** The reconciler's key for registering the Node. It cannot collide with a pod's key. */
 const NODE_KEY = '/';
 const MACHINE: NodeFacts = {
-  ...{ cpus: 32, memoryBytes: 128 * GIB, diskBytes: 512 * GIB, hugePages: {} },
-  ...{ pidsMax: 4_194_304, oomScoreMin: 0, appArmor: false, architecture: 'amd64' },
-  ...{ machineId: '', bootId: '', systemUuid: '', kernelVersion: 'hollow', osImage: 'hollow' },
+  cpus: 32,
+  memoryBytes: 128 * GIB,
+  diskBytes: 512 * GIB,
+  hugePages: {},
+  pidsMax: 4_194_304,
+  oomScoreMin: 0,
+  appArmor: false,
+  architecture: 'amd64',
+  machineId: '',
+  bootId: '',
+  systemUuid: '',
+  kernelVersion: 'hollow',
+  osImage: 'hollow',
 };
 
 /** Runs the agent, and resolves when the signal has stopped it. */
@@ -67,7 +77,10 @@ export function hollowNode(spec: AgentSpec, nowMs: number): Node {
   const { name, address, zone, version, isTainted } = spec;
   const node = newNode(
     {
-      ...{ nodeName: name, hostIPs: [address], version, podsMax: PODS_MAX },
+      nodeName: name,
+      hostIPs: [address],
+      version,
+      podsMax: PODS_MAX,
       nodeLabels: { [HOLLOW_KEY]: 'true', [ZONE_LABEL]: zone },
       reserved: { kubeReserved: {}, systemReserved: {}, eviction: {} },
     },

@@ -130,7 +130,9 @@ export class HollowWorker {
     const logFailure = (error: unknown) => log.error({ error }, 'this worker has failed');
     const membership = new WorkerMembership(
       {
-        ...{ mesh, copy, log },
+        mesh,
+        copy,
+        log,
         save: async (saved) => {
           if (saved.role === 'worker') this.#file = saved;
         },
@@ -143,7 +145,11 @@ export class HollowWorker {
       [],
     );
     const uplink = new Uplink({
-      ...{ mesh, clock, random, log, record },
+      mesh,
+      clock,
+      random,
+      log,
+      record,
       clusterId: file.clusterId,
       copy: this.#fed,
       report: () => ({ kind: 'running' }),

@@ -19,8 +19,11 @@ const log = createLogger('warn');
 await raiseProcessPriority();
 await raiseSession();
 const components = {
-  ...{ clock: systemClock, random: entropyRandom(), log },
-  ...{ metrics: new Registry(), keys: new Map() },
+  clock: systemClock,
+  random: entropyRandom(),
+  log,
+  metrics: new Registry(),
+  keys: new Map(),
 };
 const workers = new Map<string, HollowWorker>();
 let lastRequest: Promise<unknown> = Promise.resolve();

@@ -56,7 +56,11 @@ export function statusIn(
     return { type, status: value, lastTransitionTime: old?.lastTransitionTime ?? now };
   };
   const statusOf = ({ name, image = '' }: Container, end?: Ending): ContainerStatus => ({
-    ...{ name, image, imageID: image, restartCount: 0, lastState: {} },
+    name,
+    image,
+    imageID: image,
+    restartCount: 0,
+    lastState: {},
     containerID: `hollow://${metadata.uid}-${name}`,
     ready: end === undefined,
     started: end === undefined,

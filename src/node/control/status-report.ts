@@ -42,7 +42,10 @@ export function reportStatus(
   const leader = members.find(({ peer }) => peer === status.leader);
   const witnesses = (members.length > 0 ? readWitnesses(store) : (cluster.witnesses ?? [])).map(
     ({ node, peer, ...place }): WitnessStatus => ({
-      ...{ node, peer, voter: voting.has(peer), connected: connected.has(peer) },
+      node,
+      peer,
+      voter: voting.has(peer),
+      connected: connected.has(peer),
       addresses: witnessAddresses({ node, peer, ...place }),
       ...(mesh.peers().some((one) => one.peer === peer && one.metered) && { metered: true }),
       ...levelsOf(understood.get(peer)),

@@ -108,7 +108,11 @@ export async function keepCertificatesFresh(
   const stop = new AbortController();
   const issue = () => clusterKubeconfig(core, config);
   const reconciler = runReconciler({
-    ...{ client, clock, random, logger: log, signal: stop.signal },
+    client,
+    clock,
+    random,
+    logger: log,
+    signal: stop.signal,
     name: 'api-names',
     watches: [],
     backoff: WRITE_BACKOFF,

@@ -38,7 +38,13 @@ export function startNodeDiagnostics(
   const { clock, random, log } = shared;
   const diagnostics = startDiagnostics(
     {
-      ...{ ...sources, mesh, consensus, store, clock, random, log },
+      ...sources,
+      mesh,
+      consensus,
+      store,
+      clock,
+      random,
+      log,
       members: () => readAllNodes(store),
       clusterAddresses: clusterAddressesOf(store, { ...config, nodeAddresses, site }, cluster),
       apiAddress: () => readApiNames(store).endpoint?.address,

@@ -19,7 +19,11 @@ export async function keepKeys(
   stops.add('certificate renewal', () => certificates.stop());
   const { store, keyring, mesh, consensus } = core;
   const rotation = new KeyRotation({
-    ...{ ...shared, store, keyring, mesh, consensus },
+    ...shared,
+    store,
+    keyring,
+    mesh,
+    consensus,
     encryption: core.state.encryption,
     publicKeyOf: exchangeKeyOfPeer,
     issuedAt: certificates.issuedAt,

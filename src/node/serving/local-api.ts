@@ -47,8 +47,20 @@ export async function openLocalApi(
   const followed = new FollowedFiles();
   stops.add('access files', async () => followed.stop());
   const components = {
-    ...{ clock, random, log, metrics, cluster, keyring, store, nodeAddresses, site },
-    ...{ audit, usage, journal, isUnreachable, followed },
+    clock,
+    random,
+    log,
+    metrics,
+    cluster,
+    keyring,
+    store,
+    nodeAddresses,
+    site,
+    audit,
+    usage,
+    journal,
+    isUnreachable,
+    followed,
   };
   const keys = replicatedTokenKeys(store, () => keyring.trusted);
   const tokens = createServiceAccountTokens(
@@ -92,7 +104,12 @@ export async function openLocalApi(
   const client = createLocalClient(
     {
       verbs: ownVerbs,
-      ...{ kinds: allKinds, store, clock, logger: log, random, metrics },
+      kinds: allKinds,
+      store,
+      clock,
+      logger: log,
+      random,
+      metrics,
       authorizer,
     },
     { user: 'system:skein', groups: ['system:skein', 'system:authenticated'] },

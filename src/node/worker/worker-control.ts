@@ -88,7 +88,11 @@ async function skippedManifests({ manifestsDir, nodeName }: NodeConfig): Promise
     file,
     state: 'Skipped',
     message: 'a worker applies no manifests; put it into the folder of a replica',
-    ...{ node: nodeName, checksum: '', copies: [], objects: [], obsolete: [] },
+    node: nodeName,
+    checksum: '',
+    copies: [],
+    objects: [],
+    obsolete: [],
   }));
 }
 
@@ -143,14 +147,26 @@ function withoutHome({ cluster, store, membership }: WorkerCore) {
   const self = workerOfNode(store, cluster.node);
   const replicas = membership.replicas.map(
     ({ node, peer, addresses }): MemberStatus => ({
-      ...{ node, peer, addresses, role: 'member', leader: false, connected: false },
+      node,
+      peer,
+      addresses,
+      role: 'member',
+      leader: false,
+      connected: false,
       ...conditionsOf(store, node),
     }),
   );
   const { objects, bytes } = store.usage();
   return {
-    ...{ clusterId: cluster.clusterId, leader: undefined, quorum: false },
-    ...{ term: 0, commit: 0, appliedIndex: 0, revision: 0, level: 0, votersWanted: 0 },
+    clusterId: cluster.clusterId,
+    leader: undefined,
+    quorum: false,
+    term: 0,
+    commit: 0,
+    appliedIndex: 0,
+    revision: 0,
+    level: 0,
+    votersWanted: 0,
     store: { objects, bytes, quotaBytes: 0, oldestRevision: 0 },
     members: [...replicas, ...(self ? [ofWorker(store, self, false)] : [])],
   };

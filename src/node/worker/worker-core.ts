@@ -79,7 +79,12 @@ export async function openWorker(starting: Starting, report: () => Report): Prom
   stops.add('membership', () => membership.stop());
   const { nodeAddresses } = addresses;
   const uplink: Uplink = new Uplink({
-    ...{ mesh, copy, clock, random, log, report },
+    mesh,
+    copy,
+    clock,
+    random,
+    log,
+    report,
     clusterId: cluster.clusterId,
     record: {
       ...ownRecord(mesh, config),
@@ -145,7 +150,10 @@ async function readMembership(starting: Starting, mesh: MeshNode): Promise<Worke
   if (file?.role !== 'worker') throw new SkeinError('role-changed', 'this node is no worker');
   const machine = await readMachineRecord(paths.machine);
   const fault = identityFault({
-    ...{ root: paths.root, machine, hasLog: false, joining: false },
+    root: paths.root,
+    machine,
+    hasLog: false,
+    joining: false,
     file: { ...file, starts: WORKER_START, settled: false },
   });
   if (fault !== undefined) throw fault;

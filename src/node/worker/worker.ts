@@ -150,7 +150,9 @@ async function createAgents(context: Context, { actors, images, extensions }: Ag
   const options = agentOptions(core, config);
   const agents = createNodeAgents(
     {
-      ...{ ...basics, metrics, ruleHealth },
+      ...basics,
+      metrics,
+      ruleHealth,
       site: core.site,
       images: images.loaded,
       linkLost: () => shared.links.emit('lost'),
@@ -158,7 +160,9 @@ async function createAgents(context: Context, { actors, images, extensions }: Ag
       objectApi: undefined,
       untilMayServe: (signal) => untilServingGranted(store, signal),
       pods: await openPodPorts(context, {
-        ...{ client, images, vault },
+        client,
+        images,
+        vault,
         tokens: (client, log) => savedTokens({ client, log, vault, directoryOf, copy: store }),
       }),
       volumeDriver: volumeDriverOf(extensions, context),

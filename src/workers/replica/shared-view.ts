@@ -64,14 +64,18 @@ function reduceNode({ metadata, spec = {}, status = {} }: Node): Node {
   const { podCIDR, podCIDRs, unschedulable, taints = [] } = spec;
   return {
     metadata: {
-      ...{ name, uid, labels: pick(labels, (key) => NODE_LABELS.includes(key)) },
+      name,
+      uid,
+      labels: pick(labels, (key) => NODE_LABELS.includes(key)),
       annotations: pick(
         annotations,
         (key) => key.startsWith('skein.io/') || key === PROVIDED_IP_ANNOTATION,
       ),
     },
     spec: {
-      ...{ podCIDR, podCIDRs, unschedulable },
+      podCIDR,
+      podCIDRs,
+      unschedulable,
       taints: taints.flatMap(({ key, effect }) =>
         IMPLIED_TAINTS.includes(key) ? [] : { key, effect },
       ),

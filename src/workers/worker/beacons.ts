@@ -30,7 +30,9 @@ export async function sendBeacons(
 ): Promise<() => void> {
   const own = await signAddresses(identity, mesh.addresses(), Math.round(clock.nowMs()));
   const discovery = new LocalDiscovery({
-    ...{ ...options, clock, log },
+    ...options,
+    clock,
+    log,
     role: 'worker',
     own: () => own,
     isLost: () => uplink.home === undefined,

@@ -15,17 +15,36 @@ const HOOKS = ['input', 'forward'] as const;
 const NOT_UNDERSTOOD: Match = { field: 'other', values: [''], isNegated: false };
 /** By option of iptables, and by key or field of nftables. */
 const FIELDS: Readonly<Record<string, Match['field']>> = {
-  ...{ '-s': 'source', saddr: 'source', '-d': 'destination', daddr: 'destination' },
-  ...{ '-p': 'protocol', l4proto: 'protocol', protocol: 'protocol', nexthdr: 'protocol' },
-  ...{ '--dport': 'port', '--dports': 'port', dport: 'port' },
-  ...{ '--ctstate': 'state', '--state': 'state', state: 'state', status: 'state' },
-  ...{ '-i': 'device', iif: 'device', iifname: 'device' },
-  ...{ '-o': 'device', oif: 'device', oifname: 'device' },
+  '-s': 'source',
+  saddr: 'source',
+  '-d': 'destination',
+  daddr: 'destination',
+  '-p': 'protocol',
+  l4proto: 'protocol',
+  protocol: 'protocol',
+  nexthdr: 'protocol',
+  '--dport': 'port',
+  '--dports': 'port',
+  dport: 'port',
+  '--ctstate': 'state',
+  '--state': 'state',
+  state: 'state',
+  status: 'state',
+  '-i': 'device',
+  iif: 'device',
+  iifname: 'device',
+  '-o': 'device',
+  oif: 'device',
+  oifname: 'device',
 };
 /** A queue counts as `accept`, because the program that reads the queue may accept the packet. */
 const ACTIONS: Readonly<Record<string, Rule['action']>> = {
-  ...{ accept: 'accept', queue: 'accept', nfqueue: 'accept' },
-  ...{ drop: 'drop', reject: 'drop', return: 'return' },
+  accept: 'accept',
+  queue: 'accept',
+  nfqueue: 'accept',
+  drop: 'drop',
+  reject: 'drop',
+  return: 'return',
 };
 /** Modules of iptables that match only by their options. */
 const PLAIN_MODULES = ['tcp', 'udp', 'multiport', 'conntrack', 'state', 'comment'];
@@ -109,7 +128,10 @@ function* parseNftables(objects: readonly NftObject[], family: IpFamily): Steps<
     const hook = HOOKS.find((one) => one === chain?.['hook']);
     if (chain === undefined || hook === undefined) return [];
     return {
-      ...{ family, hook, chains, chain: `${chain['name']}` },
+      family,
+      hook,
+      chains,
+      chain: `${chain['name']}`,
       program: chain['table'] === 'firewalld' ? 'firewalld' : 'nft',
       table: `${chain['family']} ${chain['table']}`,
       dropsByDefault: chain['policy'] === 'drop',

@@ -149,7 +149,8 @@ export function planTunnels(
   }));
   const sending = Math.min(keys[0]?.generation ?? 0, ...used.map(({ generation }) => generation));
   const routes = used.map(({ dst, generation, way }) => ({
-    ...{ dst, dev: deviceOf(generation) },
+    dst,
+    dev: deviceOf(generation),
     ...(way?.mtu !== undefined && {
       mtu: familyOf(dst) === 'IPv6' ? Math.max(way.mtu, IPV6_MTU_MIN) : way.mtu,
     }),

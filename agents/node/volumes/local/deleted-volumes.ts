@@ -65,7 +65,11 @@ export class DeletedVolumes {
 
   kept(): readonly KeptData[] {
     return [...this.#entries.values()].map(({ name, claim, deletedAt, bytes = 0 }) => ({
-      ...{ name, claim, deletedAt, bytes, path: this.#pathOf(name) },
+      name,
+      claim,
+      deletedAt,
+      bytes,
+      path: this.#pathOf(name),
       giveUp: () =>
         this.#locked(name, () => this.#maybeRemove(name)).finally(() => this.#follow(name)),
     }));
@@ -169,7 +173,11 @@ export class DeletedVolumes {
   async #read(name: string): Promise<Entry> {
     const text = await readFile(`${this.#pathOf(name)}.json`, 'utf8').catch(ifMissing(undefined));
     const deletion = parseDeletion(text) ?? {
-      ...{ claim: '', keptUntil: '', storageClass: '', storage: '', accessModes: [] },
+      claim: '',
+      keptUntil: '',
+      storageClass: '',
+      storage: '',
+      accessModes: [],
       deletedAt: new Date(this.#deps.clock.nowMs()).toISOString(),
       remainingMs: KEEP_MS_DEFAULT,
     };

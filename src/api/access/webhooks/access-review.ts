@@ -89,7 +89,13 @@ function specOf(attributes: Attributes) {
   }));
   const labels = labelRequirements(attributes.labelSelector ?? '');
   const resourceAttributes = {
-    ...{ namespace, verb, group, version, resource, subresource, name },
+    namespace,
+    verb,
+    group,
+    version,
+    resource,
+    subresource,
+    name,
     ...(fields.length > 0 && { fieldSelector: { requirements: fields } }),
     ...(labels.length > 0 && { labelSelector: { requirements: labels } }),
   };

@@ -155,7 +155,9 @@ function mountedFile({ world, pod, spec }: ContainerCase, path: string): Mounted
   const data = typeof object === 'string' ? {} : (object.data ?? {});
   const value = Object.hasOwn(data, key) ? data[key] : undefined;
   return {
-    ...{ volume, key, origin: refTo(kind, namespace, name) },
+    volume,
+    key,
+    origin: refTo(kind, namespace, name),
     field: volume.configMap ? 'configMap' : 'secret',
     mode: item?.mode ?? source.defaultMode ?? DEFAULT_MODE,
     content: kind === 'Secret' && value ? Buffer.from(value, 'base64').toString() : value,

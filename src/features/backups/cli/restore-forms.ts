@@ -73,7 +73,11 @@ async function restoreSite(flags: RepositoryFlags): Promise<void> {
   const { run, schedule, nodes, keepSuspended, storageClass, newAuthority = false } = flags;
   const restored = await (await loadSite()).restoreSite({
     ...(await repositoryOf(flags)),
-    ...{ run, schedule, nodes, keepSuspended, newAuthority },
+    run,
+    schedule,
+    nodes,
+    keepSuspended,
+    newAuthority,
     storageClasses: storageClass,
     config: await configOf(flags),
   });

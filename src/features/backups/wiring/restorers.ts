@@ -108,7 +108,9 @@ async function loadRestorer(
   const { createRestorer } = await import('../node/restores/restorer.ts');
   const reading = { protocol: ARCHIVE_PROTOCOL, clock };
   return createRestorer({
-    ...{ clock, random, log: log.child({ agent: 'restores' }) },
+    clock,
+    random,
+    log: log.child({ agent: 'restores' }),
     node: config.nodeName,
     volumesDir: paths.volumes,
     reader: await reader?.(),

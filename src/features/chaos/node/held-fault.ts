@@ -65,7 +65,16 @@ export class HeldFault {
     if (targets !== undefined && (inputs !== this.#last?.inputs || bootMs() >= this.#retryAtMs)) {
       const exec: RunningPods['exec'] = (...args) => pods().exec(...args);
       const context = {
-        ...{ client, clock, log, nodeName, spec, targets, lease, signal, exec, dataDirectory },
+        client,
+        clock,
+        log,
+        nodeName,
+        spec,
+        targets,
+        lease,
+        signal,
+        exec,
+        dataDirectory,
         members,
         injection: { name: metadata.name, uid: metadata.uid ?? '' },
       };

@@ -79,8 +79,11 @@ function svgOf(status: GameDayStatus, brokeAtMs: number | undefined): Shape {
   const panels: Panel[] = [
     { title: 'Failed samples', top: PANEL_TOPS[0], max: 100, unit: '%', valueOf: errorPercent },
     {
-      ...{ title: 'Latency of the slowest successful sample', top: PANEL_TOPS[1], unit: 'ms' },
-      ...{ max: roundUp(slowestMs), valueOf: ({ latencyMaxMs }: SeriesPoint) => latencyMaxMs },
+      title: 'Latency of the slowest successful sample',
+      top: PANEL_TOPS[1],
+      unit: 'ms',
+      max: roundUp(slowestMs),
+      valueOf: ({ latencyMaxMs }: SeriesPoint) => latencyMaxMs,
     },
   ];
   const lanes = LANES.filter(

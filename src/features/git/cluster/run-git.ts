@@ -186,7 +186,10 @@ class Repositories {
     const hasHeir = (object: string) =>
       this.#followed.entries().some(([other, { keeper }]) => other !== key && keeper.wants(object));
     const outcome = await this.#follow(repository).keeper.reconcile({
-      ...{ client, repository, grant, signal },
+      client,
+      repository,
+      grant,
+      signal,
       images: this.#ports.images,
       inputs: inputsOf(repository, client.informer('Secret')),
       visible: await this.#visibleTo(repository, grant),

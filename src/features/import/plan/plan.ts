@@ -93,7 +93,11 @@ export function planImport(clusters: Both<Inventory>): Plan {
   }
   const { claims, stops, isQuiet, generations } = cutOver;
   return {
-    ...{ entries, claims, stops, isQuiet, generations },
+    entries,
+    claims,
+    stops,
+    isQuiet,
+    generations,
     steps: steps.sort((a, b) => compare(a.copy.original, b.copy.original)),
     unread: source.unread.map((one) => ({ ...one, isLoss: isLoss(one, clusters) })),
     vanished: orphans

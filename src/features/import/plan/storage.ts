@@ -54,7 +54,9 @@ export function changeOfClass(old: StorageClass, { target }: Both<Inventory>): C
     metadata: { annotations: { ...annotations, defaultVolumeType: null } },
     provisioner,
     volumeBindingMode: 'WaitForFirstConsumer',
-    ...{ parameters: null, mountOptions: null, allowedTopologies: null },
+    parameters: null,
+    mountOptions: null,
+    allowedTopologies: null,
   };
   const isSingle = old.provisioner === LONGHORN && provisioner === LOCAL_PROVISIONER;
   const copies = isSingle ? ', with one copy of each volume' : '';

@@ -39,7 +39,12 @@ export function readQuery(parameters: URLSearchParams, nowMs: number): Search {
   if (tailLines !== undefined && tailLines > TAIL_LINES_MAX)
     throw badRequest(`tailLines: at most ${TAIL_LINES_MAX}; for more, give a time instead`);
   return {
-    ...{ namespace, container, since, until, tailLines, selector: parsed.selector },
+    namespace,
+    container,
+    since,
+    until,
+    tailLines,
+    selector: parsed.selector,
     workload: workloadOf(query.kind, query.name),
     pattern: patternOf(query.grep, query.ignoreCase),
   };

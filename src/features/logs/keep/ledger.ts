@@ -157,7 +157,12 @@ export class Ledger {
       const { bytes, writtenAtMs } = await measure(path);
       const wasSettled = before?.some((one) => one.path === path && one.state === 'settled');
       return {
-        ...{ namespace, id, endedAtMs, path, age, writtenAtMs },
+        namespace,
+        id,
+        endedAtMs,
+        path,
+        age,
+        writtenAtMs,
         bytes: bytes + (age === 0 ? recordBytes : 0),
         state: isPacked || wasSettled || path === settledPath ? 'settled' : 'waiting',
       };

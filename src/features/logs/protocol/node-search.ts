@@ -55,7 +55,11 @@ export const NODE_RECORD = v.variant('type', [
     type: v.literal('sources'),
     sources: listOf(
       v.object({
-        ...{ pod: name, podUid: name, container: name, restartCount: count, startedAt: time },
+        pod: name,
+        podUid: name,
+        container: name,
+        restartCount: count,
+        startedAt: time,
         ended: v.optional(v.object({ at: time, exitCode: integer })),
       }),
       1_000,

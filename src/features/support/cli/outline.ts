@@ -79,7 +79,10 @@ export function namesIn({ metadata }: Fields): string[] {
  */
 export function outlineProblems({ problems, problemCount, unobserved }: Overview): object {
   const outlines = problems.map(({ subject, severity, reason, cause, affected }) => ({
-    ...{ subject, severity, reason, affected },
+    subject,
+    severity,
+    reason,
+    affected,
     cause: subject.namespace ? LEFT_OUT : cause,
   }));
   return { problemCount, problems: outlines, unobserved };

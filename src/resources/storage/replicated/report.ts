@@ -69,7 +69,12 @@ export function reportVolume(volume: ReplicatedVolume, context: SummaryContext):
     const notes = health === 'InDoubt' ? notesInDoubt(copy) : notesOf(copy, status);
     const assess = health === 'InDoubt' ? prospectInDoubt : prospectAfterLoss;
     return {
-      ...{ node, state: copyState(status, copy, context), since, progress, found, isNodeUp },
+      node,
+      state: copyState(status, copy, context),
+      since,
+      progress,
+      found,
+      isNodeUp,
       notes: isNodeUp ? notes : ['its node is down or not in the cluster', ...notes],
       ...(needsChoice({ health, scrub }) && {
         prospect: withFaults(assess(copy, status), copy, isNodeUp),

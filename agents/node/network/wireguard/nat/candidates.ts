@@ -223,6 +223,12 @@ export class Candidates {
 const rankOf = ({ kind }: Offer): number => KINDS.indexOf(kind);
 
 const untried = ({ endpoint, kind }: Offer): Candidate => ({
-  ...{ endpoint, kind, works: false, unanswered: 0, sent: new Map() },
-  ...{ sentMs: Number.NEGATIVE_INFINITY, dueMs: 0, roundTripMs: 0 },
+  endpoint,
+  kind,
+  works: false,
+  unanswered: 0,
+  sent: new Map(),
+  sentMs: Number.NEGATIVE_INFINITY,
+  dueMs: 0,
+  roundTripMs: 0,
 });

@@ -90,7 +90,12 @@ export class CsiManager {
     this.#stats = new VolumeStats({ ...deps, mountsOf: (name) => this.#mountsOf(name) });
     // No `watches`: they would hold the queue until the informers sync, which needs a quorum.
     this.#queue = runReconciler({
-      ...{ ...deps, ...QUEUE, name: 'csi-volumes', logger, random: entropyRandom(), watches: [] },
+      ...deps,
+      ...QUEUE,
+      name: 'csi-volumes',
+      logger,
+      random: entropyRandom(),
+      watches: [],
       reconcile: (name, inner) => this.#locked(name, inner, () => this.#reconcile(name)),
     });
     const changes = { changesOnly: true };

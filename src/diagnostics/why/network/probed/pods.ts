@@ -188,7 +188,10 @@ function* tryFromNode(target: PodPort, from: string, world: World): Steps<Findin
   // Test the tunnel itself at the API's port, which every firewall has to open to the pod network.
   // Even a refusal shows that the tunnel works.
   const tunnel = traffic.outcomeOf({
-    ...{ kind: 'port', from, to, address: tunnelOf(world, to, address) ?? address },
+    kind: 'port',
+    from,
+    to,
+    address: tunnelOf(world, to, address) ?? address,
     port: traffic.nodes.get(to)?.apiPort ?? 0,
   });
   if (direct === 'open') return reached(`${sender} reaches ${titleOf(pod)} on port ${port}`);

@@ -53,7 +53,10 @@ export async function storeAssignment(
   );
   const usesVariants = begun ? begun.usesVariants : canUseVariants;
   const release = {
-    ...{ sequence, revision, replicas, deadlineSeconds },
+    sequence,
+    revision,
+    replicas,
+    deadlineSeconds,
     contentDigest: assignment.digest,
     inputsDigest: digestOfText(inputs),
     keepFailed: assignment.keepFailed ?? false,

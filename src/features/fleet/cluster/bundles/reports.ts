@@ -58,7 +58,11 @@ export function reportOf(
   const hasBegun = isSameAttempt(release, applied) || isSameAttempt(release, failure?.release);
   const isUnready = hasBegun ? wasUnready : running && running.state !== 'Ready';
   return {
-    ...{ sequence, assignment: id, state, reason, message: shorten(message) },
+    sequence,
+    assignment: id,
+    state,
+    reason,
+    message: shorten(message),
     ...(release && { revision: release.revision }),
     ...(applied && { applied: applied.revision }),
     ...(removalToken && { removalToken }),

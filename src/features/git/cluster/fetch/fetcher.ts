@@ -62,7 +62,10 @@ export class Fetcher {
       const { commit, subject, signer, tree } = checkout;
       const folders = await readers.run(() => readCommit(repository, tree, signal), signal);
       const snapshot = {
-        ...{ tip, commit, inputs, ...(signer && { signer }) },
+        tip,
+        commit,
+        inputs,
+        ...(signer && { signer }),
         summary: `${shortId(commit)} ${subject}`,
         folders: folders.map(({ digest }) => digest),
       };

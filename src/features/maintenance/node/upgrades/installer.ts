@@ -58,7 +58,9 @@ export class Installer {
       // make sure that the guard runs whenever an attempt is under way.
       if (isUnderWay(installation)) await this.#guard.wake();
       return {
-        ...{ version: node.version, architecture, packages: await this.packages.list() },
+        version: node.version,
+        architecture,
+        packages: await this.packages.list(),
         ...(preparation && { preparation }),
         ...(installation && { installation }),
       };

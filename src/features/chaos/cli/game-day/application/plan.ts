@@ -215,7 +215,10 @@ function dependencyFaults(
       continue;
     }
     const between = () => ({
-      ...{ mode: 'all', selector: selectorOf(workload), direction: 'to', duration },
+      mode: 'all',
+      selector: selectorOf(workload),
+      direction: 'to',
+      duration,
       target: {
         mode: 'all',
         selector: { namespaces: [namespace], labelSelectors: service.spec.selector },

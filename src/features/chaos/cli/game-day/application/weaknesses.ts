@@ -75,7 +75,9 @@ function isSpread({ template: { spec } }: PlacedWorkload): boolean {
 
 function spreadCommand(workload: PlacedWorkload): string {
   const constraint = {
-    ...{ maxSkew: 1, topologyKey: HOSTNAME, whenUnsatisfiable: 'DoNotSchedule' },
+    maxSkew: 1,
+    topologyKey: HOSTNAME,
+    whenUnsatisfiable: 'DoNotSchedule',
     // Otherwise a lost node would count as the emptiest one, and `maxSkew` would keep its pods from
     // being scheduled on other nodes.
     nodeTaintsPolicy: 'Honor',

@@ -81,7 +81,13 @@ export async function readInventory(api: ApiClient, namespace: string): Promise<
     const { replicas, selector, template } = spec;
     const labels = template.metadata?.labels;
     return {
-      ...{ apiVersion: 'apps/v1', kind, namespace, name, replicas, selector, template },
+      apiVersion: 'apps/v1',
+      kind,
+      namespace,
+      name,
+      replicas,
+      selector,
+      template,
       services: services.filter(
         (one) =>
           hasSelector(one) && matchesLabelSelector({ matchLabels: one.spec.selector }, labels),

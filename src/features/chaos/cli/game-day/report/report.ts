@@ -132,7 +132,9 @@ function testedNothing({ phase, reason }: StepStatus): boolean {
 function failureOf(step: StepStatus): NonNullable<Report['firstFailure']> {
   const { name, reason = 'NotRecovered', message = '', probe, atMs, why } = step;
   return {
-    ...{ fault: name, reason, message },
+    fault: name,
+    reason,
+    message,
     ...(probe !== undefined && { probe }),
     ...(atMs !== undefined && { atMs }),
     ...(why && { why }),
