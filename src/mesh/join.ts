@@ -153,7 +153,7 @@ function joinFailure(failures: ReadonlyMap<PeerId, SkeinError>): SkeinError {
   const tried = [...failures.values()].map(({ message }) => message).join('; ');
   const remedies = [...new Set(diagnosesIn(tried).map(({ remedy }) => remedy))];
   const text = `no member of the cluster answered: ${tried || 'the token names no other machine'}`;
-  const advice = remedies.length === 0 ? '' : `. To mend it, ${remedies.join('; or ')}`;
+  const advice = remedies.length === 0 ? '' : `. To fix it, ${remedies.join('; or ')}`;
   return new SkeinError('peer-unreachable', text + advice, { retryable: true });
 }
 

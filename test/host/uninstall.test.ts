@@ -151,7 +151,7 @@ const CASES: Record<string, readonly [Case, steps: string, error?: RegExp]> = {
   ],
   'a worker is not warned of the quorum': [{ ...WORKER, ...DECLINED }, '', /drain a Everything/],
   'nor told to recover its replica': [{ ...WORKER, leave: 'refused' }, '', /remove a" on b$/],
-  'a leftover keeps the directory': [LEFTOVER, 'left disabled', /is kept: mend the above/],
+  'a leftover keeps the directory': [LEFTOVER, 'left disabled', /is kept: fix the above/],
   '--force passes over a leftover': [{ ...LEFTOVER, force: true }, 'left disabled deleted'],
   'a directory of no node stays': [{ file: false, force: true }, 'disabled'],
   'a service with another data directory is not stopped unasked': [

@@ -54,10 +54,10 @@ export function decideSteps(inputs: StatefulInputs): StatefulSteps {
     if (isOver(pod)) return { create: [], delete: [pod] };
     if (isWell(inputs, pod)) continue;
     // A pod of an old template that never became ready must not block the template that fixes it.
-    const mendable =
+    const isReplaceable =
       !isLeaving(pod) && !hasBeenReady(pod) && revisionOf(pod) !== revisionFor(inputs, ordinal);
     const rolls = set.spec.updateStrategy?.type === 'RollingUpdate';
-    return mendable && rolls ? { create: [], delete: [pod] } : NOTHING;
+    return isReplaceable && rolls ? { create: [], delete: [pod] } : NOTHING;
   }
   const extra = excess(set, pods);
   return extra.length > 0 ? shrink(inputs, extra) : decideUpdate(inputs, wanted);

@@ -113,7 +113,9 @@ export function Grid(props: GridProps) {
               <BodyRow
                 key={row.id}
                 {...shared(index)}
-                {...{ of, row, index }}
+                of={of}
+                row={row}
+                index={index}
                 selected={selection?.ids.has(row.id)}
               />
             )

@@ -43,7 +43,9 @@ export function Chart({ title, metric, history, lines, marks: given = [] }: Char
     <figure class="card chart">
       <figcaption>{title}</figcaption>
       <Plot
-        {...{ metric, timesMs, marks }}
+        metric={metric}
+        timesMs={timesMs}
+        marks={marks}
         lines={lines.map(({ values }) => values)}
         onCursor={setCursor}
       />

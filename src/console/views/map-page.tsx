@@ -60,7 +60,7 @@ export function MapPage() {
       </div>
       {unread && <p class="notice warning">Incomplete: {messageOf(unread)}</p>}
       <Loaded of={{ data, error: pods.error ?? services.error, loading: false }}>
-        {(layout) => <Sections {...{ layout, reachability, namespace }} />}
+        {(layout) => <Sections layout={layout} reachability={reachability} namespace={namespace} />}
       </Loaded>
     </Page>
   );

@@ -44,7 +44,7 @@ export function UsagePage() {
   const mayListNodes = useCan('list', NODE);
   const charts = (kind: 'Node' | 'Pod') =>
     (VIEWS.get(view) ?? COMPUTE).map(([metric, title]) => (
-      <TopChart key={metric} {...{ kind, metric, title }} />
+      <TopChart key={metric} kind={kind} metric={metric} title={title} />
     ));
   return (
     <Page title="Usage" subtitle="Each plot shows the six that used the most.">

@@ -41,7 +41,9 @@ function Charts(props: {
     const [[metric]] = lines;
     return (
       <Chart
-        {...{ title, metric, history }}
+        title={title}
+        metric={metric}
+        history={history}
         lines={lines.map(([one, label]) => ({ label, values: values[one] ?? [] }))}
         marks={object && (metric === 'cpu' || metric === 'memory') ? marksOf(object, metric) : []}
       />

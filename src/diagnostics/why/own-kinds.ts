@@ -75,7 +75,7 @@ export const manifestExplainer: Explainer<KubeObject & Partial<Manifest>> = {
         evidence,
       });
     }
-    const text = `Mend that on ${node}, where the file is in the manifests folder, and check`;
+    const text = `Fix that on ${node}, where the file is in the manifests folder, and check`;
     return diagnose(manifest, {
       severity: 'error',
       reason: 'ManifestFailed',

@@ -70,7 +70,7 @@ export async function diagnose(
   }
   for (const [check, run] of Object.entries(await checksFor(config, (await settings).given))) {
     const findings = await run().catch((error: unknown) => [
-      warning(`not checked: ${messageOf(error)}`, 'mend the errors, and run this again as root'),
+      warning(`not checked: ${messageOf(error)}`, 'fix the errors, and run this again as root'),
     ]);
     diagnoses.push(...findings.map((finding) => ({ check, ...finding })));
   }

@@ -79,10 +79,10 @@ function fromShort(autoscaler: Autoscaler): void {
   const metrics = takeJsonAnnotation<FlatMetric[]>(autoscaler, METRICS) ?? [];
   if (spec !== undefined) {
     const others = Array.isArray(metrics) ? metrics.filter(isMetric).map(metricOfFlat) : [];
-    const sound = others.filter((metric) => fits(metric, 'MetricSpec'));
+    const valid = others.filter((metric) => fits(metric, 'MetricSpec'));
     const percentage = spec.targetCPUUtilizationPercentage;
     delete spec.targetCPUUtilizationPercentage;
-    const all = percentage === undefined ? sound : [...sound, cpuUtilizationMetric(percentage)];
+    const all = percentage === undefined ? valid : [...valid, cpuUtilizationMetric(percentage)];
     if (all.length > 0) spec.metrics = all;
   }
   statusFromShort(autoscaler);

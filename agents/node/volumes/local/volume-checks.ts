@@ -28,7 +28,7 @@ type Deps = NodeAgentContext & {
   readonly sized: () => Promise<SizedVolumes>;
 };
 
-const CHECK_MS = { sound: 30_000, failed: 5_000 };
+const CHECK_MS = { healthy: 30_000, failed: 5_000 };
 /**
  * The disk is scanned periodically for data without a PersistentVolume. No event reports such data,
  * and its disk may be mounted late.
@@ -55,7 +55,7 @@ export function checkVolumes(deps: Deps, root: string): ReadonlyMap<string, Loca
     await records.check(name);
     if (!isNeeded) return { kind: 'done' };
     if (!problem) await records.maybeSave(volume);
-    return { kind: 'again', afterMs: problem ? CHECK_MS.failed : CHECK_MS.sound };
+    return { kind: 'again', afterMs: problem ? CHECK_MS.failed : CHECK_MS.healthy };
   };
   const checks = deps.reconcile({
     name: 'local-volume-checks',

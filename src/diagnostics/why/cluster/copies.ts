@@ -68,14 +68,14 @@ export function* explainTooFewNodes(
     yield;
   }
   if (nodes.length - obstacles.length >= COPIES_WANTED) return undefined;
-  const mend = { text: 'Mend that node; there, see all that it lacks', command: 'skein doctor' };
+  const fix = { text: 'Fix that node; there, see all that it lacks', command: 'skein doctor' };
   const join = { text: 'Let another machine join', command: 'skein token create' };
   return {
     severity: 'error',
     reason: 'TooFewNodesForCopies',
     cause: `${effect}: it needs two nodes for its copies, and ${obstacles[0] ?? 'the cluster has only one'}`,
     evidence: obstacles.slice(0, NODES_SHOWN_MAX).map((text) => ({ text })),
-    remedies: obstacles.length > 0 ? [mend, join] : [join],
+    remedies: obstacles.length > 0 ? [fix, join] : [join],
   };
 }
 

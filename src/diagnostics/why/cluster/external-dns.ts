@@ -35,7 +35,7 @@ function evaluate(secret: Secret, world: World): Finding {
     reason,
     cause: `External DNS cannot publish names: ${message}`,
     remedies: [
-      { text: 'Mend the DNS server, or the settings', command: kubectl('edit', refOf(secret)) },
+      { text: 'Fix the DNS server, or the settings', command: kubectl('edit', refOf(secret)) },
     ],
   });
   const settings = parseSettings(secret, 'skein');

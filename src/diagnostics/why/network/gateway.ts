@@ -183,10 +183,10 @@ function orphan(object: KubeObject, missing: ObjectRef): Finding {
 function* conclude(of: Served, fault: Finding | undefined, path: Path): Steps<Diagnosis> {
   const { object, title, world, status } = of;
   const found = gravest([fault, evaluateWarnings(of)]);
-  const sound = fine('Accepted', `${title} is accepted and served`);
+  const healthy = fine('Accepted', `${title} is accepted and served`);
   const foreign = `${title} is accepted by another controller, whose rules cannot be checked`;
   const finding = status
-    ? yield* probeServed(of, path, { found, sound })
+    ? yield* probeServed(of, path, { found, healthy })
     : (found ?? unknown('OtherController', foreign));
   const reported = reportsOf(of).flatMap(({ part, conditions }) =>
     conditions.map(conditionEvidence).map((one) => ({ ...one, text: `${one.text}${part}` })),

@@ -57,10 +57,10 @@ function* evaluateOwn(ingress: Ingress, of: Served): Steps<Finding> {
     yield* evaluateAddress(ingress, of, evaluateIngressService(of, needed)),
     yield* evaluateUnchecked(of, servicesOf(of)),
   ]);
-  const sound = fine('Serving', `${of.title} is served at ${listOf(addressesOf(ingress))}`);
+  const healthy = fine('Serving', `${of.title} is served at ${listOf(addressesOf(ingress))}`);
   // A canary has no rules: its backends are tried with the Ingress that it belongs to.
   const path = { sockets: of.rules.length > 0 ? needed : [], uses: usesOf(of.rules) };
-  return yield* probeServed(of, path, { found: found && withRefusal(of, found), sound });
+  return yield* probeServed(of, path, { found: found && withRefusal(of, found), healthy });
 }
 
 function* servicesOf({ rules }: Served): Iterable<ObjectKey> {

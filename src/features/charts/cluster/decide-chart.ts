@@ -21,7 +21,7 @@ export type ChartFacts = {
  */
 export type ChartStep = { readonly afterMs?: number } & (
   | { readonly kind: 'settle' | 'give-up' | 'let-go' }
-  | { readonly kind: 'mend'; readonly revision: number }
+  | { readonly kind: 'repair'; readonly revision: number }
   | {
       readonly kind: 'record' | 'await' | 'rollback' | 'install' | 'upgrade' | 'uninstall';
       readonly attempt: ChartAttempt;
@@ -66,7 +66,7 @@ export function decideChart(facts: ChartFacts): ChartStep {
     // If no attempt of ours left this revision unfinished, a user's helm may still be running. Then
     // wait for as long as a run can take before marking the revision as failed.
     const isOurs = attempt?.phase === 'Running' || attempt?.phase === 'RollingBack';
-    return { kind: 'mend', revision: latest.revision, afterMs: isOurs ? 0 : desired.deadlineMs };
+    return { kind: 'repair', revision: latest.revision, afterMs: isOurs ? 0 : desired.deadlineMs };
   }
   if (attempt !== undefined) return resume(facts, attempt);
   const isChangedByHand = status.digest === desired.digest && isInstalled(revisions);

@@ -77,7 +77,7 @@ export async function perform(work: ChartWork, step: ChartStep): Promise<ChartFa
     case 'let-go':
       await stopManaging(work);
       return undefined;
-    case 'mend':
+    case 'repair':
       await work.history.markFailed(step.revision, 'Interrupted');
       writer.warn(
         'Mended',

@@ -61,7 +61,7 @@ function outlookOf(upgrade: Upgrade): string {
     return 'the upgrade is incomplete until each witness has the version';
   if (hasEnded(upgrade) || isInPhase(upgrade, 'Failed')) return 'the upgrade did not succeed';
   const cancel = isInPhase(upgrade, 'Staging') ? '; "skein upgrade --cancel" gives it up' : '';
-  return `the upgrade is held up, and goes on by itself once that is mended${cancel}`;
+  return `the upgrade is held up, and goes on by itself once that is fixed${cancel}`;
 }
 
 async function reread(node: NodeAccess, { metadata, spec }: Upgrade): Promise<Upgrade> {

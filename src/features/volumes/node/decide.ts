@@ -60,8 +60,8 @@ export function decide(volume: ReplicatedVolume | undefined, local: Local): Step
       return (copy && reportProblem(copy, FOREIGN)) ?? IDLE;
     }
     if (status && !isOther && isDisputed(status, local)) return IDLE;
-    const sound = copiesInSync(status).filter((one) => !isFailed(one));
-    return isOther || sound.length >= COPIES_WANTED ? { kind: 'delete' } : IDLE;
+    const healthy = copiesInSync(status).filter((one) => !isFailed(one));
+    return isOther || healthy.length >= COPIES_WANTED ? { kind: 'delete' } : IDLE;
   }
   if (isDormant(volume, local.cluster) && !local.session && !local.receiver) return IDLE;
   const situation = { ...local, spec: volume.spec, status, copy };

@@ -174,7 +174,7 @@ function findWarning(volume: ReplicatedVolume): Finding | undefined {
     severity: 'warning',
     reason: 'CopyFailing',
     cause: `${titleOf(volume)} has a problem on node ${copy.node}: ${copy.warning}`,
-    remedies: [{ text: `Mend that on ${copy.node}, which keeps trying`, command: 'skein doctor' }],
+    remedies: [{ text: `Fix that on ${copy.node}, which keeps trying`, command: 'skein doctor' }],
   };
 }
 
@@ -186,7 +186,7 @@ function findFailedScrub(volume: ReplicatedVolume): Finding | undefined {
     severity: 'warning',
     reason: 'ScrubFailed',
     cause: `${titleOf(volume)} is unchecked: ${describeScrub(scrub)}`,
-    remedies: [{ text: 'Mend that, and compare the copies again', command }],
+    remedies: [{ text: 'Fix that, and compare the copies again', command }],
   };
 }
 

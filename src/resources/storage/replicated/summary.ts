@@ -91,8 +91,8 @@ export function volumeHealth(
  */
 export function usableCopies(status: VolumeStatus | undefined): readonly Copy[] {
   const present = copiesInSync(status).filter(({ problem }) => problem === undefined);
-  const sound = present.filter((copy) => !isFailed(copy));
-  return sound.length > 0 ? sound : present;
+  const healthy = present.filter((copy) => !isFailed(copy));
+  return healthy.length > 0 ? healthy : present;
 }
 
 /** Describes the copy's failure as a clause. Undefined if `failedAt` is not set. */

@@ -40,18 +40,15 @@ const BACKENDS_MAX = 32;
 const SENDERS_MAX = 3;
 const EVIDENCE_MAX = 20;
 
-/**
- * Probes a Service that has endpoints. Returns `sound`, the healthy finding, if the probes confirm
- * it.
- */
-export function* probeService(service: Service, sound: Finding, world: World): Steps<Finding> {
+/** Probes a Service that has endpoints. Returns the finding `healthy` if the probes confirm it. */
+export function* probeService(service: Service, healthy: Finding, world: World): Steps<Finding> {
   const title = titleOf(service);
-  if (isServedByNodes(service)) return conclude(title, tryResolvers(world), sound);
+  if (isServedByNodes(service)) return conclude(title, tryResolvers(world), healthy);
   if (isIngressService(service))
     return conclude(
       title,
       [unknown(INGRESS_SERVICE_REASON, 'ask about an Ingress or Gateway behind it')],
-      sound,
+      healthy,
     );
   const { ports = [], clusterIP, internalTrafficPolicy } = service.spec;
   const findings = beyond(ports.length, PORTS_MAX, 'ports');
@@ -82,25 +79,25 @@ export function* probeService(service: Service, sound: Finding, world: World): S
     if (clusterIP === 'None') return notProbed(finding.cause);
     return closedPorts < ports.length ? { ...finding, severity: 'warning' } : finding;
   };
-  return conclude(title, findings.map(soften), sound);
+  return conclude(title, findings.map(soften), healthy);
 }
 
 /**
  * Returns the verdict on an object that proxies serve. `found` is the finding from the cluster's
- * state, and stands unless probes show something worse. Without `found`, the verdict is `sound`,
- * the healthy finding, if the probes confirm it.
+ * state, and stands unless probes show something worse. Without `found`, the verdict is the
+ * finding `healthy`, if the probes confirm it.
  */
 export function* probeServed(
   of: Served,
   path: Path,
-  { found, sound }: { readonly found: Finding | undefined; readonly sound: Finding },
+  { found, healthy }: { readonly found: Finding | undefined; readonly healthy: Finding },
 ): Steps<Finding> {
   if (found?.severity === 'error' || found?.severity === 'critical') return found;
   const { findings, holders } = yield* trySockets([...new Set(path.sockets)], of.world);
   const senders = [...new Set(holders)].slice(0, SENDERS_MAX);
   findings.push(...(yield* tryBackends(path.uses, senders, of.world)));
   const isEarly = msSince(of.world, of.object.metadata.creationTimestamp) < SETTLING_MS;
-  const probed = conclude(of.title, isEarly ? findings.map(asEarly) : findings, sound);
+  const probed = conclude(of.title, isEarly ? findings.map(asEarly) : findings, healthy);
   if (found === undefined || isFault(probed)) return probed;
   const { missedProbe } = probed;
   return missedProbe !== undefined && !isFault(found) ? probed : { ...found, missedProbe };
@@ -250,7 +247,7 @@ function evaluateTls({ pod, port }: PodPort): Finding {
   return notProbed(`the TLS handshake with its backend is not probed${isPlain ? hint : ''}`);
 }
 
-function conclude(title: string, findings: readonly Finding[], sound: Finding): Finding {
+function conclude(title: string, findings: readonly Finding[], healthy: Finding): Finding {
   const missed = findings.find(({ reason }) => reason === PROBE_MISSED);
   // Among equally severe findings the first wins. Missed and pending probes come first, so that a
   // hop that is never probed does not hide them.
@@ -259,8 +256,8 @@ function conclude(title: string, findings: readonly Finding[], sound: Finding): 
     notProbed('it has no port of its own to try');
   const others = findings.filter((one) => one.severity === 'ok' || one.cause !== worst.cause);
   const lines = [...new Set(others.map(({ cause }) => `Probe: ${cause}`))].slice(0, EVIDENCE_MAX);
-  const evidence = [...lines.map((text) => ({ text })), ...(sound.evidence ?? [])];
-  if (worst.severity === 'ok') return { ...sound, evidence };
+  const evidence = [...lines.map((text) => ({ text })), ...(healthy.evidence ?? [])];
+  if (worst.severity === 'ok') return { ...healthy, evidence };
   const effect = isFault(worst) ? 'fails clients' : 'has no known fault, but is not verified';
   const missedProbe = missed && `${title} is not verified: ${missed.cause}`;
   return { ...worst, cause: `${title} ${effect}: ${worst.cause}`, evidence, missedProbe };

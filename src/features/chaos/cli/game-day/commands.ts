@@ -19,7 +19,7 @@ export function addGameDayCommands(chaos: Command): void {
   gameDayCommand(
     chaos,
     'try',
-    "cut off a workload's node, kill a pod and the leader, cut and delay its dependencies; say what would mend it",
+    "cut off a workload's node, kill a pod and the leader, cut and delay its dependencies; say what would fix it",
   )
     .argument('<workload>', 'deployment/<name>, statefulset/<name> or daemonset/<name>')
     .argument('[name]', 'its name, if the first word is only the kind')

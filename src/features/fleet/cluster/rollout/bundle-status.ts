@@ -157,7 +157,7 @@ function faultOf(
   if (first)
     return fault(
       'SitesFailed',
-      `${revision} fails at ${sites?.failed} of the sites. At ${first.site}: ${first.message}; mend that, and try again with "skein fleet apply --retry"`,
+      `${revision} fails at ${sites?.failed} of the sites. At ${first.site}: ${first.message}; fix that, and try again with "skein fleet apply --retry"`,
     );
   return undefined;
 }

@@ -177,7 +177,7 @@ function stop(
   const note = {
     reason,
     message: `the roll-out has stopped, and ${name} ${outcome}: ${message}`,
-    remedy: 'run "skein upgrade --undo", or upgrade again once the cause is mended',
+    remedy: 'run "skein upgrade --undo", or upgrade again once the cause is fixed',
   };
   return { status: { ...status, phase: 'Failed' }, note };
 }

@@ -159,7 +159,7 @@ function fetchOf({ memory }: Round, name: string, digest: string): Preparation |
 
 /** A failure's remedy, if it has one, follows its last semicolon. */
 function failureNote(node: string, { reason, message }: Failure): Note {
-  const [, what = message, remedy = 'mend that, or delete this Upgrade'] =
+  const [, what = message, remedy = 'fix that, or delete this Upgrade'] =
     /^(.*); (.*)$/.exec(message) ?? [];
   const patienceMs = TRANSIENT_REASONS.includes(reason) ? PATIENCE_MS : 0;
   return { reason, message: `${node}: ${what}`, remedy, patienceMs };

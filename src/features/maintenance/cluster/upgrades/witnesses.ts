@@ -65,7 +65,7 @@ export function reviewWitnesses(round: Round): Outcome {
   const behind = all.filter(({ state }) => state !== 'Upgraded' && state !== 'Current');
   if (behind.length === 0) return { status };
   const message = `the nodes run ${status.version}, but not ${behind.map(describe).join(', nor ')}`;
-  const remedy = `install ${status.version} there by hand, or mend the cause and repeat "skein upgrade"`;
+  const remedy = `install ${status.version} there by hand, or fix the cause and repeat "skein upgrade"`;
   return { status, note: { reason: WITNESS_NOT_UPGRADED, message, remedy } };
 }
 

@@ -114,6 +114,6 @@ const unclean = (text: string): Refusal => new Refusal('PackageStateUnclean', te
 
 function unfit(version: string, why: string, tool: string): Refusal {
   const brief = why.trim().slice(0, REASON_CHARACTERS_MAX);
-  const text = `version ${version} does not fit the installed packages: ${brief}; mend that with ${tool} on the node`;
+  const text = `version ${version} does not fit the installed packages: ${brief}; fix that with ${tool} on the node`;
   return new Refusal('DependenciesMissing', text);
 }

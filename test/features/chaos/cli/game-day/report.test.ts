@@ -150,7 +150,7 @@ What broke first:
   The probe requests at 0:06, during kill-pod: connection refused
   skein why: No pod is ready: connection refused
 
-What would mend it:
+What would fix it:
   - One replica. (kill-pod)
     Run several:
       kubectl scale

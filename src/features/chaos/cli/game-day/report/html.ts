@@ -24,7 +24,7 @@ export function toHtml(report: Report): string {
   const { name, outcome, summary, advice, leftOut, gameDay } = report;
   const { metadata, spec, status } = gameDay;
   const first = firstBreakOf(report);
-  const mends = advice.filter(({ faults }) => faults.length > 0);
+  const fixes = advice.filter(({ faults }) => faults.length > 0);
   const risks = advice.filter(({ faults }) => faults.length === 0);
   const facts =
     status &&
@@ -45,7 +45,7 @@ export function toHtml(report: Report): string {
 <p class="verdict ${outcome}"><strong>${headlineOf(report)}.</strong> ${summary}</p>
 ${first && section('What broke first', markup`<p>${first.text}</p>${first.why ? causeMarkup(first.why) : markup`<p>${causeOf(undefined)}</p>`}`)}
 ${status && section('Errors and latency', markupOf(plotOf(status)))}
-${mends.length > 0 && section('What would mend it', markup`<ul>${mends.map(adviceMarkup)}</ul>`)}
+${fixes.length > 0 && section('What would fix it', markup`<ul>${fixes.map(adviceMarkup)}</ul>`)}
 ${table(
   'Faults',
   ['Fault', 'Start', 'Hit', 'Result', 'Probes'],

@@ -27,7 +27,7 @@ export function describeReport(report: Report): string {
     ),
     section('What broke first:', first ? [first.text, causeOf(first.why)] : []),
     section('Last lines of dead containers:', [...quoted, ...notes]),
-    section('What would mend it:', advice.filter(explains).flatMap(pasteableLines)),
+    section('What would fix it:', advice.filter(explains).flatMap(pasteableLines)),
     section('Other risks:', advice.filter((one) => !explains(one)).flatMap(pasteableLines)),
     [`${headlineOf(report)}. ${report.summary}`],
   ];
