@@ -134,7 +134,7 @@ function mergeKubeconfig(dataDir: string, again: string): Promise<string> {
   const { execPath, execArgv, argv } = process;
   const args = [...execArgv, argv[1] ?? '', 'kubeconfig', '--merge', '--data-dir', dataDir];
   return runCommand(execPath, args, { deadlineMs: CALL_DEADLINE_MS }).catch(
-    (error: unknown) => `${messageOf(error).split(': skein: ').at(-1)}\nMend that, then: ${again}`,
+    (error: unknown) => `${messageOf(error).split(': skein: ').at(-1)}\nFix that, then: ${again}`,
   );
 }
 

@@ -35,7 +35,7 @@ const AGES: Record<string, readonly string[]> = {
   'External DNS': ['agents/cluster/external-dns/reconcile-zones.ts REPAIR_MS'],
   TLSCertificate: [CERTIFICATES],
   CertificateIssuer: [CERTIFICATES],
-  'Local claim': ['agents/node/volumes/local/volume-checks.ts CHECK_MS sound'],
+  'Local claim': ['agents/node/volumes/local/volume-checks.ts CHECK_MS healthy'],
   'Claim not full': ['agents/node/volumes/full-volumes.ts MEASURE_MS'],
   ReplicatedVolume: ['src/features/volumes/node/copy-watch.ts CHECK_INTERVAL_MS'],
   'Copies equal': ['src/features/volumes/kinds/scrub.ts SCRUB_INTERVAL_SECONDS'],
