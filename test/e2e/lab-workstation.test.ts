@@ -60,7 +60,13 @@ const AT_THE_DESK = `umask 077
 mount --make-private "$(findmnt -no TARGET -T /etc)"
 mount -t overlay -o "lowerdir=$0/etc:/etc" desk /etc
 exec "$@" 2>&1`;
-const up = [`${dirname(CHECKOUT)}/up`, `--name=${LAB}`, '--nodes=2', `--program=${SKEIN}`];
+const up = [
+  `${dirname(CHECKOUT)}/up`,
+  `--name=${LAB}`,
+  '--nodes=2',
+  '--witness',
+  `--program=${SKEIN}`,
+];
 const said = await runCommand(
   'unshare',
   ['--mount', '--propagation=unchanged', 'sh', '-ec', AT_THE_DESK, desk, ...up],
@@ -196,17 +202,19 @@ t.test('lab start: a --program that the host cannot see is refused, and not kept
   await t.resolves(start());
 });
 
-t.test('lab start: the node gets a proxy only if the proxy is in the lab', async (t) => {
-  const HTTPS_PROXY = `http://${cluster.address('node1')}:6443`;
-  await cluster.stopHost('node2');
-  const options = { env: { ...env, HTTPS_PROXY }, deadlineMs: DEADLINE_MS };
-  const { stderr } = await attemptCommand(
-    SKEIN,
-    ['lab', 'start', `--name=${LAB}`, 'node2'],
-    options,
-  );
-  t.strictSame((await variablesOf('node2')).match(/https?_proxy=[^\0]*/gi), [
-    `HTTPS_PROXY=${HTTPS_PROXY}`,
-  ]);
-  t.strictSame(stderr.match(/node2 does not get \w+/g), ['node2 does not get http_proxy']);
-});
+for (const host of ['node2', 'witness']) {
+  t.test(`lab start: ${host} gets a proxy only if the proxy is in the lab`, async (t) => {
+    const HTTPS_PROXY = `http://${cluster.address('node1')}:6443`;
+    await cluster.stopHost(host);
+    const options = { env: { ...env, HTTPS_PROXY }, deadlineMs: DEADLINE_MS };
+    const { stderr } = await attemptCommand(
+      SKEIN,
+      ['lab', 'start', `--name=${LAB}`, host],
+      options,
+    );
+    t.strictSame((await variablesOf(host)).match(/https?_proxy=[^\0]*/gi), [
+      `HTTPS_PROXY=${HTTPS_PROXY}`,
+    ]);
+    t.strictSame(stderr.match(/\w+ does not get \w+/g), [`${host} does not get http_proxy`]);
+  });
+}
