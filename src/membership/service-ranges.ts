@@ -1,4 +1,4 @@
-/** The ranges of cluster IPs in this node's part of the store. */
+/** Reads the ranges of cluster IPs from this node's local store, without asking the leader. */
 
 import type { ServiceCIDR } from '../resources/generated/kinds.ts';
 import { SERVICE_CIDRS, serviceCidrsOf } from '../resources/networking/service-ranges.ts';

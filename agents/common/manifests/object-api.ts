@@ -32,7 +32,10 @@ export type Applied = {
 export interface ApiObject {
   readonly key: string;
   readonly kind: string;
-  /** A forced server-side apply with strict validation. It replaces what it cannot merge. */
+  /**
+   * A forced server-side apply with strict validation. If the body's fields clash with fields of
+   * the stored object, the clashing fields are replaced with a merge patch, and the apply is repeated.
+   */
   apply(body: object, signal: AbortSignal): Promise<Applied>;
   /** Like `apply`, but writes nothing. */
   dryRun(body: object, signal: AbortSignal): Promise<Pick<Applied, 'isChanged'>>;
@@ -59,8 +62,8 @@ export interface ObjectApi {
   /** Resolves when the local replica has all earlier writes. Rejects without a quorum. */
   readBarrier(signal: AbortSignal): Promise<void>;
   /**
-   * If defined, await this before looking up a kind. The lookup would otherwise block the event
-   * loop.
+   * Defined while new CustomResourceDefinitions are being parsed. Await it before looking up a
+   * kind, because the lookup would otherwise block the event loop.
    */
   readonly pending: Promise<void> | undefined;
   hasGroup(group: string): boolean;

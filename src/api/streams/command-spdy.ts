@@ -9,7 +9,7 @@ import { type CommandRequest, parseSize } from './command-websocket.ts';
 import { type CommandChannels, type CommandStatus, errorChannelText } from './session.ts';
 import type { SpdyConnection, SpdyStream } from './spdy/connection.ts';
 
-/** Versions by preference; the client's order decides. */
+/** The supported versions. Of those that a client offers, the client's first is used. */
 export const COMMAND_PROTOCOLS: readonly string[] = [
   'v4.channel.k8s.io',
   'v3.channel.k8s.io',

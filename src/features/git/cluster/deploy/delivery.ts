@@ -28,7 +28,10 @@ export type Delay = Trouble & { readonly isExpected?: boolean };
 
 export type Rehearsal = {
   readonly trouble?: Trouble | undefined;
-  /** What the delivery would remove besides whole objects. Each loss needs a confirmation. */
+  /**
+   * Describes each harmful effect besides the removal of whole objects, such as a Bundle leaving a
+   * site or losing its chart's values. Such a commit is held until a person confirms it.
+   */
   readonly losses?: readonly string[];
 };
 
