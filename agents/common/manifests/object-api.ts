@@ -34,7 +34,7 @@ export interface ApiObject {
   readonly kind: string;
   /**
    * A forced server-side apply with strict validation. If the body's fields clash with fields of
-   * the stored object, the clashing fields are replaced with a merge patch, and the apply is repeated.
+   * the stored object, the clashing fields are replaced with a merge patch before a second apply.
    */
   apply(body: object, signal: AbortSignal): Promise<Applied>;
   /** Like `apply`, but writes nothing. */
