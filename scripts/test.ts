@@ -11,6 +11,7 @@ import { digestOfSources, type KeptResult, Results } from './lib/test-runner/res
 import { findTests } from './lib/test-runner/run-tests.ts';
 import { Budget, inTurnOrder } from './lib/test-runner/schedule.ts';
 import { describeNotRun, plainFiles, type Shard, shardFiles } from './lib/test-runner/selection.ts';
+import { forwardSigterm } from './lib/test-runner/test-process.ts';
 import { TestRun } from './lib/test-runner/test-run.ts';
 import {
   needsStockPrograms,
@@ -48,6 +49,7 @@ const run = new TestRun(root, {
       : {},
 });
 
+forwardSigterm();
 if (request.kind === 'help') console.log(HELP);
 else if (request.kind === 'save-times') await saveTimes();
 else {

@@ -1,5 +1,9 @@
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
 import { existsSync } from 'node:fs';
 import { mkdir, writeFile } from 'node:fs/promises';
+import { type AddressInfo, createServer, type Socket } from 'node:net';
+import { text as readText } from 'node:stream/consumers';
 import t, { type Test } from 'tap';
 import { findTests, runTests } from '../../scripts/lib/test-runner/run-tests.ts';
 import { TestRun } from '../../scripts/lib/test-runner/test-run.ts';
@@ -100,6 +104,27 @@ t.test('run-tests: a file that hangs has failed, also if it ends well when told 
   const { tally, text } = await run(t, `${hang}\n${said}`, 1000);
   t.equal(tally.failed, 1);
   t.match(text, /after the deadline of 1 s/);
+});
+
+t.test('run-tests: a SIGTERM for the runner reaches the file that runs', async (t) => {
+  const server = createServer().listen(0, '127.0.0.1');
+  t.teardown(() => void server.close());
+  await once(server, 'listening');
+  const { port } = server.address() as AddressInfo;
+  const root = testdir(t, {
+    'one.test.cjs': `process.on('SIGTERM', () => socket.end('cleaned up'));
+      const socket = require('node:net').connect(${port}, '127.0.0.1');
+      socket.setTimeout(20_000, () => socket.end('left running'));`,
+  });
+  const module = import.meta.resolve('../../scripts/lib/test-runner/test-process.ts');
+  const script = `const { forwardSigterm, TestProcess } = await import('${module}');
+    forwardSigterm();
+    await new TestProcess('.', { warm: false, deadlineMs: 120_000 }).run('one.test.cjs');`;
+  const runner = spawn(process.execPath, ['-e', script], { cwd: root, stdio: 'inherit' });
+  const [socket] = (await once(server, 'connection')) as [Socket];
+  runner.kill('SIGTERM');
+  t.strictSame(await once(runner, 'exit'), [null, 'SIGTERM']);
+  t.equal(await readText(socket), 'cleaned up');
 });
 
 t.test('run-tests: a test that did not run has not passed', async (t) => {

@@ -34,6 +34,19 @@ type Running = {
   readonly files: string[];
 };
 
+const children = new Set<ChildProcess>();
+
+/**
+ * Passes a SIGTERM on to the running test files before it ends this process, so that they remove
+ * their labs. Ctrl-C needs no such help, because a terminal signals the whole process group.
+ */
+export function forwardSigterm(): void {
+  process.once('SIGTERM', () => {
+    for (const child of children) child.kill('SIGTERM');
+    process.kill(process.pid, 'SIGTERM');
+  });
+}
+
 /** Runs one file at a time, in the process of the last one if that is reusable and in a new one if not. */
 export class TestProcess {
   readonly #root: string;
@@ -121,6 +134,8 @@ export class TestProcess {
         TAP_TIMEOUT: `${deadlineMs / 1000}`,
       },
     });
+    children.add(child);
+    child.once('exit', () => children.delete(child));
     child.stdout?.setEncoding('utf8');
     child.stderr?.setEncoding('utf8');
     return { child, exited: exitOf(child), files: [] };
