@@ -6,6 +6,7 @@
 import { dirname } from 'node:path';
 import { runGate } from './lib/test-runner/gate.ts';
 import { findTests } from './lib/test-runner/run-tests.ts';
+import { forwardSigterm } from './lib/test-runner/test-process.ts';
 import { TestRun } from './lib/test-runner/test-run.ts';
 import { tierOf } from './lib/test-runner/tiers.ts';
 import { Times } from './lib/test-runner/times.ts';
@@ -13,5 +14,6 @@ import { Times } from './lib/test-runner/times.ts';
 const root = dirname(import.meta.dirname);
 const files = (await findTests(root)).filter((file) => tierOf(file) === 'unit');
 const run = new TestRun(root);
+forwardSigterm();
 await runGate(run, (await Times.read(root)).longestFirst(files));
 process.exitCode = run.close();

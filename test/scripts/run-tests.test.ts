@@ -2,7 +2,7 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync } from 'node:fs';
 import { mkdir, writeFile } from 'node:fs/promises';
-import { type AddressInfo, createServer, type Socket } from 'node:net';
+import { type AddressInfo, createServer, Socket } from 'node:net';
 import { text as readText } from 'node:stream/consumers';
 import t, { type Test } from 'tap';
 import { findTests, runTests } from '../../scripts/lib/test-runner/run-tests.ts';
@@ -121,9 +121,11 @@ t.test('run-tests: a SIGTERM for the runner reaches the file that runs', async (
     forwardSigterm();
     await new TestProcess('.', { warm: false, deadlineMs: 120_000 }).run('one.test.cjs');`;
   const runner = spawn(process.execPath, ['-e', script], { cwd: root, stdio: 'inherit' });
-  const [socket] = (await once(server, 'connection')) as [Socket];
+  const exited = once(runner, 'exit');
+  const [socket] = await Promise.race([once(server, 'connection'), exited]);
+  if (!(socket instanceof Socket)) throw new Error('the runner ended before its file began');
   runner.kill('SIGTERM');
-  t.strictSame(await once(runner, 'exit'), [null, 'SIGTERM']);
+  t.strictSame(await exited, [null, 'SIGTERM']);
   t.equal(await readText(socket), 'cleaned up');
 });
 
