@@ -15,6 +15,9 @@ const KEEP_MS_MAX = 365 * KEEP_MS_DEFAULT;
 
 /** The milliseconds of a value of KEEP_PARAMETER; undefined if it breaks KEEP_RULE. */
 export function parseKeepMs(value: string): number | undefined {
+  // Unlike other durations, zero needs a unit here. A user may mean a bare 0 as "no limit", and
+  // reading that value as 0s would delete the data at once.
+  if (Number(value) === 0) return undefined;
   const ms = goDurationMs(value);
   return typeof ms === 'number' && ms >= 0 && ms <= KEEP_MS_MAX ? ms : undefined;
 }
