@@ -20,6 +20,7 @@ export const MAY_IMPORT: Readonly<Record<string, readonly string[]>> = {
   'src/lib': [],
   'src/contracts': ['src/lib'],
   'src/faults': ['src/lib'],
+  'src/health': ['src/lib', 'src/contracts'],
   'src/actors': ['src/lib', 'src/mesh'],
   'src/mesh': ['raft', 'src/lib', 'src/contracts'],
   'src/consensus': ['raft', 'src/lib', 'src/mesh', 'src/encryption'],
@@ -134,6 +135,7 @@ export const MAY_IMPORT: Readonly<Record<string, readonly string[]>> = {
     'src/extension',
     'src/lib',
     'src/contracts',
+    'src/health',
     'src/mesh',
     'src/actors',
     'src/consensus',
@@ -184,6 +186,7 @@ export const MAY_IMPORT: Readonly<Record<string, readonly string[]>> = {
   'src/sandbox': [
     'src/lib',
     'src/contracts',
+    'src/health',
     'src/api',
     'agents',
     'src/control',

@@ -4,6 +4,7 @@ import type { EventEmitter } from 'node:events';
 import type { NodeAgentDeps } from '../../agents/node/common/node-agent.ts';
 import type { NodeAgents } from '../../agents/node/index.ts';
 import type { StreamsFor } from '../api/streams/endpoints.ts';
+import type { Evidence } from '../contracts/node-health.ts';
 import type { StartStep } from '../control/start-progress.ts';
 import type { ClusterSettings, DataPaths } from '../data-directory/data-dir.ts';
 import type { Feature } from '../extension/feature.ts';
@@ -24,6 +25,8 @@ export type Shared = {
   readonly random: Random;
   readonly log: Logger;
   readonly metrics: Registry;
+  /** What the node's components have observed of its health. */
+  readonly evidence: Evidence;
   /** Emits `lost` when the host loses a link, an address or a route. */
   readonly links: EventEmitter;
   /** Warning about the node's own priority; see raiseOwnPriority. */

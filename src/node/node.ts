@@ -11,6 +11,7 @@ import { clearStep, recordStep, START_STEPS, type StartStep } from '../control/s
 import { dataPaths, readNodeFile, takeDataDir, unusable } from '../data-directory/data-dir.ts';
 import { maybeSaveRefusal, requireNoRefusal } from '../data-directory/lasting-refusal.ts';
 import type { Feature } from '../extension/feature.ts';
+import { NodeEvidence } from '../health/node-evidence.ts';
 import { cleanUpHost } from '../host/cleanup.ts';
 import { checkPorts } from '../host/free-ports.ts';
 import { releaseAfterStart } from '../host/idle-memory.ts';
@@ -93,6 +94,7 @@ export async function startNode(config: NodeConfig, options: StartOptions): Prom
     random: entropyRandom(),
     log,
     metrics: createMetrics(),
+    evidence: new NodeEvidence({ clock: systemClock, log }),
     links: new EventEmitter(),
     // Before other threads start: they inherit the priority.
     priorityProblem: await raiseOwnPriority(log),

@@ -7,6 +7,7 @@ import { EventEmitter, once } from 'node:events';
 import { mkdir } from 'node:fs/promises';
 import { flushCompileCache } from 'node:module';
 import { dataPaths } from '../data-directory/data-dir.ts';
+import { NodeEvidence } from '../health/node-evidence.ts';
 import { systemClock as clock } from '../lib/clock.ts';
 import { messageOf } from '../lib/errors.ts';
 import { createLogger } from '../lib/logger.ts';
@@ -56,6 +57,7 @@ async function start(): Promise<void> {
       log,
       metrics: createMetrics(),
       links: new EventEmitter(),
+      evidence: new NodeEvidence({ clock, log }),
       priorityProblem: undefined,
     },
     simulation: simulationOf(plan.node),

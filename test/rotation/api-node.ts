@@ -9,6 +9,7 @@ import { createActorSystem } from '../../src/actors/system.ts';
 import type { Client } from '../../src/client/types.ts';
 import { serveControl } from '../../src/control/server.ts';
 import { dataPaths } from '../../src/data-directory/data-dir.ts';
+import { NodeEvidence } from '../../src/health/node-evidence.ts';
 import { systemClock as clock } from '../../src/lib/clock.ts';
 import { createLogger, silentLogger } from '../../src/lib/logger.ts';
 import { createMetrics } from '../../src/lib/metrics.ts';
@@ -70,6 +71,7 @@ export async function startApiNode(settings: ApiNodeSettings, token?: string): P
     random,
     log,
     metrics: createMetrics(),
+    evidence: new NodeEvidence({ clock, log }),
     priorityProblem: undefined,
     links: new EventEmitter(),
   };

@@ -4,6 +4,7 @@ import { EventEmitter } from 'node:events';
 import type { Test } from 'tap';
 import { callControl } from '../../src/control/client.ts';
 import { dataPaths } from '../../src/data-directory/data-dir.ts';
+import { NodeEvidence } from '../../src/health/node-evidence.ts';
 import { systemClock as clock } from '../../src/lib/clock.ts';
 import { hasCode } from '../../src/lib/errors.ts';
 import { silentLogger as log } from '../../src/lib/logger.ts';
@@ -63,6 +64,7 @@ async function startWorker(settings: ApiNodeSettings) {
         random,
         log,
         metrics,
+        evidence: new NodeEvidence({ clock, log }),
         priorityProblem: undefined,
         links: new EventEmitter(),
       },
