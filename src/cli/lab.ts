@@ -3,7 +3,7 @@
 import { spawn } from 'node:child_process';
 import type { Command } from 'commander';
 import { DISK_CONDITIONS, describeDisk, parseDiskCondition } from '../lab/disk-condition.ts';
-import type { HostFaults, LabStatus } from '../lab/index.ts';
+import type { LabStatus } from '../lab/index.ts';
 import { SkeinError } from '../lib/errors.ts';
 import { executable, outputOption, percent, seconds, wholeNumber } from './arguments.ts';
 import { addChaosCommand } from './lab-chaos.ts';
@@ -117,7 +117,7 @@ export function describeLab(status: LabStatus): string {
       ({ a, b, delayMs, lossPercent }) =>
         `delay: ${a} - ${b}: ${delayMs} ms, ${lossPercent} % lost`,
     ),
-    ...status.hosts.flatMap(({ host, faults }) => describeFaults(host, faults)),
+    ...status.hosts.flatMap(describeFaults),
     ...(status.hollow ? [describeHollow(status.hollow)] : []),
     `kubeconfig: ${status.kubeconfig}`,
     ...(status.clusters ?? []).map(
@@ -138,13 +138,26 @@ function describeHollow({ nodes, zones, cut, off }: NonNullable<LabStatus['hollo
   return `hollow workers: ${nodes} in ${zones} zones, ${cut.length} cut, ${off.length} without power`;
 }
 
-/** Formats the faults of a host's disk and clock, one line each. */
-function describeFaults(host: string, { disk, clockOffsetMs }: HostFaults): string[] {
+/** Formats the faults of a host's disk, clock, port and processes, one line each. */
+function describeFaults({
+  host,
+  faults,
+  mtu,
+  processFaults,
+}: LabStatus['hosts'][number]): string[] {
+  const { disk, clockOffsetMs } = faults;
+  const { isPaused, isStalled, isOutOfDescriptors, cpuPercent, isDockerPaused } = processFaults;
   const calls = describeDisk(disk);
   const way = clockOffsetMs > 0 ? 'ahead' : 'behind';
   return [
     ...(calls === '' ? [] : [`disk: ${host}: ${calls}`]),
     ...(clockOffsetMs === 0 ? [] : [`clock: ${host}: ${Math.abs(clockOffsetMs)} ms ${way}`]),
+    ...(mtu === undefined ? [] : [`mtu: ${host}: packets of more than ${mtu} bytes are lost`]),
+    ...(isPaused ? [`pause: ${host}: Skein`] : []),
+    ...(isDockerPaused ? [`pause: ${host}: Docker`] : []),
+    ...(isStalled ? [`stall: ${host}: the main thread is stuck`] : []),
+    ...(cpuPercent === undefined ? [] : [`cpu: ${host}: ${cpuPercent} % of a core`]),
+    ...(isOutOfDescriptors ? [`descriptors: ${host}: none is free`] : []),
   ];
 }
 
@@ -169,7 +182,7 @@ function addFaultCommands(lab: Command): void {
       await (await load()).labIsolate(name, host);
     },
   );
-  sub(lab, 'heal', 'undo all lasting faults: cuts, slow links, pauses, disks, clocks').action(
+  sub(lab, 'heal', 'undo all lasting faults of links, processes, disks and clocks').action(
     async ({ name }: Named) => {
       await (await load()).labHeal(name);
     },
@@ -185,6 +198,16 @@ function addFaultCommands(lab: Command): void {
     });
   sub(
     lab,
+    'mtu',
+    "make a host's link lose large packets, as with a wrong MTU; prints the host's name",
+  )
+    .argument('<host|leader>', 'whose link')
+    .argument('<bytes>', 'the largest IP packet that passes, 576 to 1499', wholeNumber)
+    .action(async (host: string, bytes: number, { name }: Named) => {
+      say(await (await load()).labMtu(name, host, bytes));
+    });
+  sub(
+    lab,
     'readdress <host> <address>',
     'give a host another address of the lab, as a new DHCP lease would; then stop and start its Skein. Behind NAT: change the outer address of its router',
   ).action(async (host: string, address: string, { name }: Named) => {
@@ -194,18 +217,36 @@ function addFaultCommands(lab: Command): void {
 
 /** Faults of a process, a disk, a clock. */
 function addHostFaultCommands(lab: Command): void {
-  sub(
-    lab,
-    'pause <host|leader>',
-    "freeze a host's Skein process (SIGSTOP); prints the host's name",
-  ).action(async (host: string, { name }: Named) => {
-    say(await (await load()).labPause(name, host));
-  });
-  sub(lab, 'resume <host>', 'resume a paused Skein process').action(
+  sub(lab, 'pause <host|leader>', "freeze a host's Skein process (SIGSTOP); prints the host's name")
+    .option('--docker', 'freeze its Docker daemon instead; the containers keep running')
+    .action(async (host: string, { name, docker }: Named & { docker?: boolean }) => {
+      say(await (await load()).labPause(name, host, docker ? 'dockerd' : 'skein'));
+    });
+  sub(lab, 'resume <host>', "resume a host's paused Skein process and Docker daemon").action(
     async (host: string, { name }: Named) => {
       await (await load()).labResume(name, host);
     },
   );
+  sub(
+    lab,
+    'stall <host|leader>',
+    "stop only the main thread of a host's Skein process; prints the host's name",
+  ).action(async (host: string, { name }: Named) => {
+    say(await (await load()).labStall(name, host));
+  });
+  sub(lab, 'cpu', "limit a host's Skein process to a share of one core; prints the host's name")
+    .argument('<host|leader>', 'whose process')
+    .argument('<percent>', 'the share, 1 to 100', percent)
+    .action(async (host: string, share: number, { name }: Named) => {
+      say(await (await load()).labCpu(name, host, share));
+    });
+  sub(
+    lab,
+    'exhaust-descriptors <host|leader>',
+    "leave a host's Skein process no free file descriptor; prints the host's name",
+  ).action(async (host: string, { name }: Named) => {
+    say(await (await load()).labExhaustDescriptors(name, host));
+  });
   sub(
     lab,
     'disk <host|leader> <condition>',

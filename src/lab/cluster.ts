@@ -15,11 +15,15 @@ import type { DiskCondition } from './disk-condition.ts';
 import {
   type LabKilled,
   labClock,
+  labCpu,
   labDisk,
+  labExhaustDescriptors,
   labHeal,
   labKill,
+  labMtu,
   labPause,
   labResume,
+  labStall,
 } from './faults.ts';
 import { enterHost } from './host.ts';
 import { labBoot, labNatKind, labReaddress, labStart, labStop } from './host-commands.ts';
@@ -179,6 +183,31 @@ export class LabCluster {
   async pause(host: string, paused: boolean): Promise<void> {
     if (paused) await labPause(this.name, host);
     else await labResume(this.name, host);
+  }
+
+  /** Pauses a host's Docker daemon. Its containers keep running. */
+  async hangDocker(host: string): Promise<void> {
+    await labPause(this.name, host, 'dockerd');
+  }
+
+  /** Stops the main thread of a host's Skein process, while the other threads run. */
+  async stall(host: string): Promise<void> {
+    await labStall(this.name, host);
+  }
+
+  /** Limits a host's Skein process to `percent` of one core. */
+  async limitCpu(host: string, percent: number): Promise<void> {
+    await labCpu(this.name, host, percent);
+  }
+
+  /** Leaves a host's Skein process no free file descriptor. */
+  async exhaustDescriptors(host: string): Promise<void> {
+    await labExhaustDescriptors(this.name, host);
+  }
+
+  /** Makes a host's port lose all IP packets of more than `bytes`, in both directions. */
+  async mtu(host: string, bytes: number): Promise<void> {
+    await labMtu(this.name, host, bytes);
   }
 
   cut(a: string, b: string): Promise<void> {

@@ -1,20 +1,28 @@
 /**
- * Faults of a lab: killed and paused processes, power cuts, faults of disks and clocks; and healing
- * them.
+ * Faults of one host of a lab: killed, paused and starved processes, power cuts, faults of disks,
+ * clocks and ports; and healing them.
  */
 
 import { CLOCK_OFFSET_MS_MAX, type HostFaults, NO_FAULTS } from '../faults/shim-control.ts';
-import { killProcess, pauseProcess, resumeProcess } from '../faults/signals.ts';
+import {
+  isAlive,
+  killProcess,
+  type ProcessId,
+  pauseProcess,
+  resumeProcess,
+} from '../faults/signals.ts';
 import { SkeinError } from '../lib/errors.ts';
 import { entropyRandom } from '../lib/random.ts';
+import { limitCpu } from './cpu-limit.ts';
 import { crashDataDisk, unfillDataDisk } from './data-disk.ts';
 import { type DiskCondition, diskFaultsOf } from './disk-condition.ts';
 import { setHollowFaults } from './hollow-faults.ts';
-import { killHost, removeCgroups } from './host.ts';
+import { killHost, limitedCgroupOf, removeCgroups } from './host.ts';
 import { readFaults, writeFaults } from './host-faults.ts';
-import { healLinks } from './link-faults.ts';
+import { healLinks, setMtu } from './link-faults.ts';
 import { removeHostLink, unplug } from './network.ts';
-import { type HostPlan, hostOf } from './plan.ts';
+import { type HostPlan, hostOf, type LabPlan } from './plan.ts';
+import { exhaustDescriptors, healProcesses, stallMainThread } from './process-faults.ts';
 import { type LabSession, nameFlag, onLab } from './session.ts';
 import { leaderOf } from './status.ts';
 import { forgetUnsynced, type LossCount, loseUnsynced } from './unsynced.ts';
@@ -30,6 +38,9 @@ export type LabKillOptions = {
 
 /** `lost`: unsynced writes that a power cut lost, in a lab with faults. */
 export type LabKilled = { readonly host: string; readonly lost?: LossCount | undefined };
+
+/** A process of a host that a fault can hit. */
+type Role = 'skein' | 'dockerd';
 
 /**
  * Kills the Skein process of a host with SIGKILL, or cuts its power: everything on it ends, and in
@@ -54,25 +65,46 @@ export async function labKill(options: LabKillOptions): Promise<LabKilled> {
 }
 
 /**
- * Pauses a host's Skein process, as an overloaded machine would, until labResume. Returns the
- * host's name.
+ * Pauses a host's Skein process, as an overloaded machine would, or its Docker daemon, until
+ * labResume. Returns the host's name.
  */
-export async function labPause(name: string, hostName: string): Promise<string> {
-  return onLab(name, async (lab) => {
-    const host = await namedHost(lab, hostName);
-    if (await pauseProcess(lab.processesOf(host).skein)) return host.name;
-    throw new SkeinError(
-      'config-invalid',
-      `skein does not run on ${host.name}; start it with: skein lab start ${host.name}${nameFlag(name)}`,
-    );
+export function labPause(name: string, hostName: string, role: Role = 'skein'): Promise<string> {
+  return onProcess({ name, hostName, role }, pauseProcess);
+}
+
+/** Resumes the paused processes of a host; does nothing to running ones. */
+export async function labResume(name: string, hostName: string): Promise<void> {
+  await onLab(name, async (lab) => {
+    const { skein, dockerd } = lab.processesOf(hostOf(lab.plan, hostName));
+    await resumeProcess(skein);
+    await resumeProcess(dockerd);
   });
 }
 
-/** Resumes a paused process; does nothing to a running one. */
-export async function labResume(name: string, hostName: string): Promise<void> {
-  await onLab(name, async (lab) =>
-    resumeProcess(lab.processesOf(hostOf(lab.plan, hostName)).skein),
+/** Stops the main thread of a host's Skein process, but not the others. Returns the host's name. */
+export function labStall(name: string, hostName: string): Promise<string> {
+  return onProcess({ name, hostName }, (skein, host) => stallMainThread(host, skein));
+}
+
+/** Limits a host's Skein process to `percent` of one core. Returns the host's name. */
+export function labCpu(name: string, hostName: string, percent: number): Promise<string> {
+  return onProcess({ name, hostName }, (skein, host, plan) =>
+    limitCpu(limitedCgroupOf(plan, host), skein, percent),
   );
+}
+
+/** Leaves a host's Skein process no free file descriptor. Returns the host's name. */
+export function labExhaustDescriptors(name: string, hostName: string): Promise<string> {
+  return onProcess({ name, hostName }, exhaustDescriptors);
+}
+
+/** Makes a host's port lose all IP packets of more than `bytes`. Returns the host's name. */
+export function labMtu(name: string, hostName: string, bytes: number): Promise<string> {
+  return onLab(name, async (lab) => {
+    const host = await namedHost(lab, hostName);
+    await setMtu(lab, host, bytes);
+    return host.name;
+  });
 }
 
 /**
@@ -101,16 +133,36 @@ export async function labClock(
   return changeFaults(name, hostName, { clockOffsetMs });
 }
 
-/** Ends every lasting fault: cuts, delays, pauses, disks, clocks. Killed processes stay down. */
+/** Ends every lasting fault of links, processes, disks and clocks. Killed processes stay down. */
 export async function labHeal(name: string): Promise<void> {
   await onLab(name, async (lab) => {
     for (const host of lab.plan.hosts) {
       if ((await readFaults(host)) !== undefined) await writeFaults(host, NO_FAULTS);
       if (lab.state.diskMib) await unfillDataDisk(host);
-      await resumeProcess(lab.processesOf(host).skein);
+      await healProcesses(lab.plan, host, lab.processesOf(host));
     }
     await healLinks(lab);
     if (lab.state.hollow) await setHollowFaults(lab, { cut: [] });
+  });
+}
+
+/** Applies a fault to a process of a host. Throws config-invalid unless that process runs. */
+function onProcess(
+  { name, hostName, role = 'skein' }: { name: string; hostName: string; role?: Role },
+  act: (id: ProcessId, host: HostPlan, plan: LabPlan) => Promise<unknown>,
+): Promise<string> {
+  return onLab(name, async (lab) => {
+    const host = await namedHost(lab, hostName);
+    if (role === 'dockerd' && host.isWitness) {
+      throw new SkeinError('config-invalid', 'the witness has no Docker; name a node');
+    }
+    const id = lab.processesOf(host)[role];
+    if (!id || !(await isAlive(id))) {
+      const remedy = `start it with: skein lab start ${host.name}${nameFlag(name)}`;
+      throw new SkeinError('config-invalid', `${role} does not run on ${host.name}; ${remedy}`);
+    }
+    await act(id, host, lab.plan);
+    return host.name;
   });
 }
 

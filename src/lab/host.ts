@@ -129,14 +129,26 @@ export function cgroupOf(plan: LabPlan, host: HostPlan): string {
   return `/skein-lab-${plan.name}-${host.name}`;
 }
 
+/** Returns the cgroup in which `skein lab cpu` limits the host's Skein process. */
+export function limitedCgroupOf(plan: LabPlan, host: HostPlan): string {
+  return `${cgroupOf(plan, host)}.limited`;
+}
+
 /** The cgroups of killed processes remain for a moment. */
 const CGROUPS_DEADLINE_MS = 5_000;
 
-/** Removes the cgroups of the host's containers; the host must be dead. */
+/** Removes the cgroups of the host; the host must be dead. */
 export async function removeCgroups(plan: LabPlan, host: HostPlan): Promise<void> {
-  const name = cgroupOf(plan, host).slice(1);
+  const named = (group: string) => ['-name', group.slice(1)];
+  const either = [
+    '(',
+    ...named(cgroupOf(plan, host)),
+    '-o',
+    ...named(limitedCgroupOf(plan, host)),
+    ')',
+  ];
   // cgroup v1 has a tree per controller, v2 one for all.
-  const find = ['/sys/fs/cgroup', '-maxdepth', '2', '-type', 'd', '-name', name];
+  const find = ['/sys/fs/cgroup', '-maxdepth', '2', '-type', 'd', ...either];
   const remove = async (): Promise<boolean> => {
     const roots = await linesOf('find', find);
     for (const root of roots) {

@@ -1,9 +1,19 @@
 /** The lab's interface for commands and tests. */
 
-export type { HostFaults } from '../faults/shim-control.ts';
 export { labExec, labLoadImage, labLogFile } from './access.ts';
 export { LabCluster, type Output } from './cluster.ts';
-export { labClock, labDisk, labHeal, labKill, labPause, labResume } from './faults.ts';
+export {
+  labClock,
+  labCpu,
+  labDisk,
+  labExhaustDescriptors,
+  labHeal,
+  labKill,
+  labMtu,
+  labPause,
+  labResume,
+  labStall,
+} from './faults.ts';
 export { labHollow, labHollowStart } from './hollow.ts';
 export { labHollowCut, labHollowHeal, labHollowKill } from './hollow-faults.ts';
 export { labReaddress, labStart, labStop } from './host-commands.ts';

@@ -1,13 +1,14 @@
-/** Faults of a lab's links: cut in both directions or one, slow, lossy. */
+/** Faults of a lab's links: cut in both directions or one, slow, lossy, with a wrong MTU. */
 
 import { signalProcess } from '../faults/signals.ts';
 import { SkeinError } from '../lib/errors.ts';
 import { ensureDelayLine, stopDelayLine } from './delay.ts';
 import { attachmentOf } from './nat-plan.ts';
 import { applyCuts } from './network.ts';
-import { hostOf } from './plan.ts';
+import { type HostPlan, hostOf } from './plan.ts';
 import { type LabSession, onLab } from './session.ts';
 import type { DelayRule, LabState } from './state.ts';
+import { applyMtus } from './wrong-mtu.ts';
 
 type LinkCuts = Required<Pick<LabState, 'cuts' | 'oneWayCuts'>>;
 
@@ -15,6 +16,10 @@ export type LabCutOptions = {
   /** Drop only frames from `a` to `b`. Default: both ways. */
   readonly oneWay?: boolean;
 };
+
+/** Every IPv4 host must accept packets of this size. */
+const MTU_MIN = 576;
+const LINK_MTU = 1500;
 
 /** Cuts the link between two hosts, in both directions or in one. */
 export async function labCut(
@@ -60,8 +65,24 @@ export async function labDelay(name: string, rule: DelayRule): Promise<void> {
   });
 }
 
-/** Removes all cuts and delays. */
+/** Makes the host's port lose all IP packets of more than `bytes`, in both directions. */
+export async function setMtu(lab: LabSession, host: HostPlan, bytes: number): Promise<void> {
+  if (!(Number.isInteger(bytes) && bytes >= MTU_MIN && bytes < LINK_MTU)) {
+    const text = `a wrong MTU is ${MTU_MIN} to ${LINK_MTU - 1} bytes, not ${bytes}`;
+    throw new SkeinError('config-invalid', `${text}; skein lab heal restores the right one`);
+  }
+  const mtus = { ...lab.state.mtus, [host.name]: bytes };
+  // Saved first, so that `heal` also undoes a command that was interrupted.
+  await lab.save({ mtus });
+  await applyMtus(lab.plan, mtus);
+}
+
+/** Removes all cuts, delays and wrong MTUs. */
 export async function healLinks(lab: LabSession): Promise<void> {
+  if (hasWrongMtu(lab)) {
+    await applyMtus(lab.plan, {});
+    await lab.save({ mtus: {} });
+  }
   await setDelays(lab, []);
   await setCuts(lab, { cuts: [], oneWayCuts: [] });
 }
@@ -89,10 +110,11 @@ export function replaceRule(rules: readonly DelayRule[], rule: DelayRule): reado
   return rule.delayMs > 0 || rule.lossPercent > 0 ? [...others, rule] : others;
 }
 
-/** Applies cuts and delays again after a host was connected, or the switch was created again. */
+/** Applies the links' faults again after a host was connected, or the switch was created again. */
 export async function restoreFaults(lab: LabSession): Promise<void> {
   await applyCuts(lab.plan, droppedDirections(cutsOf(lab)));
-  const { delays } = lab.state;
+  const { delays, mtus = {} } = lab.state;
+  if (hasWrongMtu(lab)) await applyMtus(lab.plan, mtus);
   if (delays.length > 0) await setDelays(lab, delays);
 }
 
@@ -101,6 +123,8 @@ export async function endFaults(lab: LabSession): Promise<void> {
   await stopDelayLine(lab.plan).catch(() => {});
   await signalProcess(lab.state.delayLine, 'SIGKILL');
 }
+
+const hasWrongMtu = ({ state: { mtus = {} } }: LabSession): boolean => Object.keys(mtus).length > 0;
 
 const cutsOf = ({ state: { cuts, oneWayCuts = [] } }: LabSession): LinkCuts => ({
   cuts,

@@ -90,7 +90,8 @@ export async function applyRules(netns: string, rules: string): Promise<void> {
   await runCommand('ip', ['netns', 'exec', netns, 'nft', '-f', '-'], { input: rules });
 }
 
-async function linkExists(link: string, netns?: string): Promise<boolean> {
+/** True if the interface exists in the namespace `netns`, or else in the machine's own. */
+export async function linkExists(link: string, netns?: string): Promise<boolean> {
   const args = [...(netns ? ['-netns', netns] : []), 'link', 'show', 'dev', link];
   return runCommand('ip', args).then(
     () => true,

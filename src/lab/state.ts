@@ -14,6 +14,7 @@ import type { HollowSize } from './hollow-plan.ts';
 import { type NatSite, withNat } from './nat-plan.ts';
 import { checkLabName, freeIndex, type LabFamilies, type LabPlan, planLab } from './plan.ts';
 import { pause } from './wait.ts';
+import type { PortMtus } from './wrong-mtu.ts';
 
 export type HostProcesses = {
   /** Process 1 of the host's pid namespace: the host ends with it. */
@@ -67,6 +68,8 @@ export type LabState = LabDaemons & {
   /** Pairs of sender and receiver whose frames are dropped; the other direction works. */
   readonly oneWayCuts?: readonly (readonly [string, string])[];
   readonly delays: readonly DelayRule[];
+  /** The ports that lose large packets. Default none. */
+  readonly mtus?: PortMtus;
   /** The delay line, if there are delays. */
   readonly delayLine?: ProcessId | undefined;
   /** Extra flags of every host's `skein up`. */

@@ -11,6 +11,7 @@ import { SkeinError } from '../lib/errors.ts';
 import { type FurtherCluster, kubeconfigPath, onlyCluster } from './cluster-plan.ts';
 import { readFaults } from './host-faults.ts';
 import type { HostPlan, NatPlan } from './plan.ts';
+import { observeProcessFaults, type ProcessFaults } from './process-faults.ts';
 import { controlSocketOf, type LabSession, openLab } from './session.ts';
 import type { DelayRule, HollowState, LabState } from './state.ts';
 
@@ -26,6 +27,9 @@ export type LabHostStatus = {
   readonly site?: SiteReport;
   /** Current faults of its disk and clock. */
   readonly faults: HostFaults;
+  readonly processFaults: ProcessFaults;
+  /** Only if its port loses packets of more than so many bytes. */
+  readonly mtu?: number | undefined;
 };
 
 export type LabStatus = {
@@ -60,6 +64,8 @@ export async function labStatus(name: string): Promise<LabStatus> {
         status: skein ? await statusOf(host) : undefined,
         ...(site && { site }),
         faults: (await readFaults(host)) ?? NO_FAULTS,
+        processFaults: await observeProcessFaults(plan, host, processes),
+        mtu: state.mtus?.[host.name],
       };
     }),
   );

@@ -294,6 +294,14 @@ t.test('cli: lab status shows hosts and all current faults', async (t) => {
         skein: false,
         status: undefined,
         faults: { disk: { sync: { kind: 'delay', delayMs: 200 } }, clockOffsetMs: -5000 },
+        mtu: 1200,
+        processFaults: {
+          isPaused: false,
+          isStalled: true,
+          isOutOfDescriptors: true,
+          cpuPercent: 3,
+          isDockerPaused: true,
+        },
       },
     ],
     cuts: [['node1', 'node2']],
@@ -310,6 +318,11 @@ cut: node3 > node2, one way
 delay: node1 - node3: 20 ms, 1 % lost
 disk: node1: sync takes 200 ms longer
 clock: node1: 5000 ms behind
+mtu: node1: packets of more than 1200 bytes are lost
+pause: node1: Docker
+stall: node1: the main thread is stuck
+cpu: node1: 3 % of a core
+descriptors: node1: none is free
 kubeconfig: /labs/lab/kubeconfig`,
   );
 });
