@@ -133,6 +133,12 @@ const API_SERVER_FLAGS: Readonly<Record<string, Translation>> = {
 /** Flags of the API server that control authentication and authorization. */
 const ACCESS_FLAG = /^(authentication-|authorization-|oidc-|client-ca-|tls-)/;
 
+const CONTROLLER_FLAGS: Readonly<Record<string, Translation>> = {
+  // In Kubernetes, a negative threshold means the same as 0.
+  'terminated-pod-gc-threshold': (value) =>
+    ifValid('terminatedPodGcThreshold')(Number(value) < 0 ? '0' : value),
+};
+
 const TRANSLATIONS: Readonly<Record<string, Translation>> = {
   'cluster-init': () => [],
   'cluster-reset': ifTrue(refused('run skein recover, or skein restore')),
@@ -169,6 +175,9 @@ const TRANSLATIONS: Readonly<Record<string, Translation>> = {
   'kube-apiserver-arg': flags(API_SERVER_FLAGS, (name) =>
     ACCESS_FLAG.test(name) ? refused('see the access settings in skein up --help') : undefined,
   ),
+  // Release 0.5.0 only warned about this key, so no item may keep a node from starting.
+  'kube-controller-manager-arg': (list) =>
+    flags(CONTROLLER_FLAGS)([list].flat().map(String).filter(Boolean)),
   'kubelet-arg': flags(KUBELET_FLAGS),
   'node-ip': renamed('advertiseAddress'),
   'node-label': ifValid('nodeLabel'),

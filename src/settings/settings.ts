@@ -201,6 +201,12 @@ export const SETTINGS = {
     ...byDefault(300),
     read: whole(0, 86_400),
   },
+  terminatedPodGcThreshold: {
+    describe:
+      'number of finished pods that the cluster keeps; beyond it, evicted pods are deleted first, then the oldest. 0 keeps all. Set the same value on every node',
+    ...byDefault(12_500),
+    read: whole(0, 2_147_483_647),
+  },
   cloudVolumes: {
     describe:
       "local: claims of a StorageClass with a cloud provisioner (kubernetes.io/aws-ebs, ebs.csi.aws.com, ...) get a volume on a node's disk; off: they wait for that provisioner. Set the same value on every node",

@@ -44,6 +44,7 @@ const AFTER_PROMOTION: readonly SettingKey[] = [
   'chartsDir',
   'helmController',
   'defaultTolerationSeconds',
+  'terminatedPodGcThreshold',
   'nodeLeaseDurationSeconds',
 ];
 

@@ -83,6 +83,7 @@ kubelet-arg:
   - --container-log-max-size=20Mi
   - image-gc-high-threshold=90
 kube-apiserver-arg: [anonymous-auth=false, audit-log-maxage=7]
+kube-controller-manager-arg: [terminated-pod-gc-threshold=10]
 `);
   t.strictSame(warnings, []);
   t.strictSame(settings, {
@@ -100,6 +101,7 @@ kube-apiserver-arg: [anonymous-auth=false, audit-log-maxage=7]
     imageGcHighThresholdPercent: 90,
     anonymousAuth: false,
     auditLogMaxage: 7,
+    terminatedPodGcThreshold: 10,
   });
 });
 
@@ -112,6 +114,8 @@ t.test('config file: an entry without effect gets a warning with what replaces i
     ['node-label: [kubernetes.io/role=b]', /kubectl label node/],
     ['disable: [metrics-server]', /^disable: metrics-server has no effect/],
     ['kubelet-arg: [anonymous-auth=true]', /^kubelet-arg: anonymous-auth has no effect/],
+    ['kube-controller-manager-arg: [terminated-pod-gc-threshold=few]', /a whole number/],
+    ['kube-controller-manager-arg: [1]', /has no effect/],
     ['cluster-dns: 10.43.0.10', /the node's resolver/],
     ['tls-san:\n# - api.test', /give it a value/],
   ] as const) {

@@ -143,6 +143,7 @@ const BAD: Readonly<Record<string, readonly [readonly unknown[], RegExp]>> = {
   podNetworkKeyHours: [[0, '1d'], /whole number/],
   podNetwork: [['flannel', 'VXLAN', 1], /vxlan, auto|non-empty text/],
   defaultTolerationSeconds: [['-1', '86401', 'soon'], /0 to 86400/],
+  terminatedPodGcThreshold: [['-1', '1.5', 'all'], /whole number/],
   enableAdmissionPlugins: [['Quota', 'LimitRanger,'], /LimitRanger, .*ResourceQuota|non-empty/],
   disableAdmissionPlugins: [['resourcequota'], /LimitRanger, .*ResourceQuota/],
   votersMax: [['0', '2', '4', '7', 'all'], /1 to 5|1, 3 or 5/],

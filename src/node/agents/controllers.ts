@@ -108,6 +108,7 @@ export function startControllers(
       replicasMax: config.replicasMax,
       votersOf: (replicas) => votersTarget(replicas, config.votersMax),
     },
+    podGc: { terminatedPodThreshold: config.terminatedPodGcThreshold },
     persistentVolumes: { cloudVolumes: config.cloudVolumes },
   });
   const ownTerm = () =>
