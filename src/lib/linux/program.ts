@@ -54,6 +54,7 @@ export type RunningProgram = {
   kill(): void;
 };
 
+type Pipe = { readonly read: number; readonly write: number };
 type Call = (...args: readonly unknown[]) => number;
 type Calls = Readonly<Record<keyof typeof SIGNATURES, Call> & { actionsCloseFrom?: Call }>;
 
@@ -141,7 +142,7 @@ function startWithLibc(
   { env = process.env, ownGroup = false, endsWithOutput = false, inputFd }: ProgramOptions,
 ): RunningProgram {
   const libc = callsOf();
-  const [stdin, stdout, stderr] = [pipe(libc), pipe(libc), pipe(libc)];
+  const [stdin, stdout, stderr] = standardPipes(libc);
   // The child's ends of the pipes: reading for its input, writing for its output.
   const theirs = [stdin.read, stdout.write, stderr.write];
   const ours = [stdin.write, stdout.read, stderr.read];
@@ -248,12 +249,19 @@ function endOf(status: number): ProgramEnd {
     : { signal: SIGNALS.get(signal) ?? String(signal) };
 }
 
-function pipe(libc: Calls): { readonly read: number; readonly write: number } {
-  const ends = [0, 0];
-  if (libc.pipe2(ends, CLOSE_ON_EXEC) !== 0) {
-    throw new SkeinError('command-failed', 'no pipe can be made: too many files are open');
-  }
-  return { read: ends[0] ?? -1, write: ends[1] ?? -1 };
+/** Makes three pipes, or none: pipes that a failed start left open would never be closed. */
+function standardPipes(libc: Calls): readonly [Pipe, Pipe, Pipe] {
+  const opened: number[] = [];
+  const pipe = (): Pipe => {
+    const ends: [number, number] = [0, 0];
+    if (libc.pipe2(ends, CLOSE_ON_EXEC) !== 0) {
+      for (const fd of opened) libc.close(fd);
+      throw new SkeinError('command-failed', 'no pipe can be made: too many files are open');
+    }
+    opened.push(...ends);
+    return { read: ends[0], write: ends[1] };
+  };
+  return [pipe(), pipe(), pipe()];
 }
 
 function signalSet(...signals: readonly number[]): Buffer {

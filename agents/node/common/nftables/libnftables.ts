@@ -7,6 +7,7 @@
 import { systemClock } from '../../../../src/lib/clock.ts';
 import { messageOf, SkeinError } from '../../../../src/lib/errors.ts';
 import { runYielding } from '../../../../src/lib/event-loop/time-budget.ts';
+import { hasFreeDescriptors } from '../../../../src/lib/linux/descriptors.ts';
 import { koffi } from '../../../../src/lib/linux/ffi.ts';
 import {
   NETLINK_NETFILTER,
@@ -30,6 +31,12 @@ const FAMILY_BYTES = 4;
 
 /** After a script or listing of this size, the library's freed memory is returned to the system. */
 const TRIM_CHARACTERS = 100_000;
+
+/**
+ * The free file descriptors without which the library is not called. A call needs three at most.
+ * The others are a margin for what other threads open while the call runs.
+ */
+const FREE_DESCRIPTORS_MIN = 64;
 
 let opened: Nftables | undefined;
 
@@ -57,6 +64,7 @@ function bindLibrary(): Nftables {
   // A context caches the ruleset; a new one per call costs microseconds and is never stale. A
   // commit may wait milliseconds for an RCU grace period, so it runs off the event loop.
   const run = async (script: string, flags: number): Promise<string> => {
+    requireSockets();
     const context: unknown = create(NFT_CTX_DEFAULT);
     if (!context) throw new SkeinError('network-failed', 'libnftables gave no context');
     let output = '';
@@ -104,6 +112,19 @@ function bindLibrary(): Nftables {
     },
     generation: rulesetGeneration(),
   };
+}
+
+/**
+ * Throws network-failed unless the library can open its netlink sockets: one for each context, and
+ * one to look up the links that rules name by index. If it cannot, the library calls exit().
+ */
+function requireSockets(): void {
+  if (!hasFreeDescriptors(FREE_DESCRIPTORS_MIN)) {
+    const text = 'nftables cannot be used: this process has too many open files';
+    throw new SkeinError('network-failed', text, { retryable: true });
+  }
+  // The kernel may refuse the socket for another reason, such as a missing module.
+  new NetlinkSocket(NETLINK_NETFILTER).close();
 }
 
 /** The separator between the objects of a listing; it does not occur inside one. */

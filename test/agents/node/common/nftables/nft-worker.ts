@@ -3,11 +3,14 @@
 import { createInterface } from 'node:readline';
 import { openNftables } from '../../../../../agents/node/common/nftables/libnftables.ts';
 import type { SkeinError } from '../../../../../src/lib/errors.ts';
+import { withFreeDescriptors } from '../../../../support/descriptors.ts';
 
-type Request = { readonly run: string } | { readonly list: string } | { readonly generation: true };
+type Call = { readonly run: string } | { readonly list: string } | { readonly generation: true };
+/** With `free`, only so many file descriptors are free during the call. */
+type Request = Call & { readonly free?: number };
 
 const nftables = openNftables();
-async function perform(request: Request): Promise<unknown> {
+async function perform(request: Call): Promise<unknown> {
   if ('run' in request) return nftables.run(request.run);
   if ('list' in request) return nftables.list(request.list);
   return nftables.generation?.();
@@ -15,7 +18,9 @@ async function perform(request: Request): Promise<unknown> {
 
 for await (const line of createInterface({ input: process.stdin })) {
   const request = JSON.parse(line) as Request;
-  const answer = await perform(request).then(
+  const call = () => perform(request);
+  const { free } = request;
+  const answer = await (free === undefined ? call() : withFreeDescriptors(free, call)).then(
     (value) => ({ value: value ?? null }),
     (error: SkeinError) => ({ code: error.code, message: error.message }),
   );

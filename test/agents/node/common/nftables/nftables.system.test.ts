@@ -35,13 +35,26 @@ const lines = createInterface({ input: child.stdout as NodeJS.ReadableStream });
 const answers = lines[Symbol.asyncIterator]();
 t.teardown(() => namespaces.end());
 
-const nftables = new NamespacedNftables(async (request) => {
+async function ask(request: object): Promise<unknown> {
   child.stdin?.write(`${JSON.stringify(request)}\n`);
   const { value, done } = await answers.next();
   if (done) throw new Error('the worker ended');
   const answer = JSON.parse(value) as { value?: unknown; code?: ErrorCode; message?: string };
   if (answer.message === undefined) return answer.value;
   throw new SkeinError(answer.code ?? 'network-failed', answer.message);
-});
+}
+
+const nftables = new NamespacedNftables(ask);
 
 nftablesConformance('libnftables', async () => nftables);
+
+t.test('libnftables: without file descriptors a call fails, and the process lives', async (t) => {
+  // For `iif`, the library opens a second socket.
+  const run = 'table ip short { chain input { iif lo accept; }; }';
+  const refusal = { code: 'network-failed', message: /too many open files/ };
+  for (const free of [0, 1]) await t.rejects(ask({ run, free }), refusal);
+  await nftables.run(run);
+  await t.rejects(ask({ list: 'table ip short', free: 1 }), refusal);
+  t.match(JSON.stringify(await nftables.list('table ip short')), '"iif"');
+  await nftables.run('delete table ip short');
+});
