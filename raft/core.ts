@@ -9,6 +9,7 @@ import { Progress } from './progress.ts';
 import { isVoter, isWitness } from './quorum.ts';
 import type {
   ConfState,
+  Fitness,
   HardState,
   InitialState,
   LeaseOptions,
@@ -119,8 +120,10 @@ export type Core = {
   jitter: number;
   readonly lease: LeaseState;
   readonly witness: WitnessState;
-  /** Why the driver forbids this member to lead; undefined: it may lead. */
-  campaignForbidden: string | undefined;
+  /** Set by the driver; see fitness.ts. */
+  fitness: Fitness;
+  /** Ticks since this member last led or heard a leader. No change of term or role resets them. */
+  leaderlessElapsed: number;
   /** Votes of the running election or pre-vote, by voter. */
   readonly votes: Map<NodeId, boolean>;
   /** True from becoming candidate until the batch with our own vote is handed to the driver. */
@@ -188,7 +191,8 @@ export function createCore(options: RaftOptions, initial: InitialState): Core {
     jitter: settings.random(),
     lease: { promiseElapsed: 0, sent: [], timeoutNowSent: false },
     witness: { vacancy: undefined, contest: undefined, survivor: undefined, tried: new Set() },
-    campaignForbidden: undefined,
+    fitness: 'fit',
+    leaderlessElapsed: 0,
     votes: new Map(),
     selfVoteDue: false,
     peers: new Map(),

@@ -5,6 +5,7 @@
 
 import type { Core } from './core.ts';
 import { sendAfterPersist } from './core.ts';
+import { defersToFitter } from './fitness.ts';
 import { unreachable } from './invariant.ts';
 import { hasPromised } from './lease.ts';
 import { isSoleVoter, isVoter, isWitness, voteResult } from './quorum.ts';
@@ -34,7 +35,8 @@ function campaignObstacle(core: Core, kind: CampaignKind): string | undefined {
   if (!isVoter(core.confState, core.id)) return 'is no voter';
   if (kind === 'transfer' && witnesses(core)) return 'is a witness';
   if (core.log.restoring) return 'a snapshot is being taken over';
-  if (core.campaignForbidden !== undefined) return core.campaignForbidden;
+  if (kind === 'transfer' && core.fitness === 'stalled') return 'is stalled';
+  if (kind === 'pre-vote' && defersToFitter(core)) return 'lets fitter members campaign first';
   // Votes would be counted in an outdated configuration.
   if (core.log.hasUnappliedConfig()) return 'a committed membership change is not applied yet';
   if (kind === 'pre-vote' && hasPromised(core) && !isSoleVoter(core.confState, core.id)) {

@@ -17,6 +17,7 @@ type Snapshot = Extract<Message, { type: 'snapshot' }>;
 /** Records contact with `leader`, the leader of our term, and resets the election timeout. */
 export function noteLeaderContact(core: Core, leader: NodeId): void {
   core.electionElapsed = 0;
+  core.leaderlessElapsed = 0;
   noteLeaderAlive(core);
   if (core.leader === leader) return;
   core.leader = leader;

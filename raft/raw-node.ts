@@ -15,12 +15,14 @@ import { readIndex } from './read-index.ts';
 import { hasReady, persisted, takeReady } from './ready.ts';
 import { reportSnapshot, reportUnreachable } from './replication.ts';
 import { isResting } from './resting.ts';
+import { becomeFollower } from './roles.ts';
 import { step, tick } from './step.ts';
 import { maybeCampaignAfterTimeoutNow, transferLeadership } from './transfer.ts';
 import type {
   ConfChange,
   ConfState,
   Entry,
+  Fitness,
   InitialState,
   LogIndex,
   Message,
@@ -55,9 +57,12 @@ export interface RaftNode {
   /** Starts an election now (pre-vote first). */
   campaign(): void;
   /**
-   * Forbids this member to campaign while there is a `reason`, also on TimeoutNow; it still votes.
+   * A member that is not fit campaigns only as a last resort, and a stalled one ignores TimeoutNow.
+   * Both still vote. Initially `fit`.
    */
-  forbidCampaign(reason: string | undefined): void;
+  setFitness(fitness: Fitness): void;
+  /** Makes a leader a follower of no leader, so that its heartbeats no longer prevent elections. */
+  stepDown(): void;
   /**
    * Forgets the leader at once: an external failure detector says that it is dead (behaviour 10 in
    * README.md).
@@ -158,8 +163,13 @@ class CoreNode implements RaftNode {
     maybeCampaign(this.#core, 'pre-vote');
   }
 
-  forbidCampaign(reason: string | undefined): void {
-    this.#core.campaignForbidden = reason;
+  setFitness(fitness: Fitness): void {
+    this.#core.fitness = fitness;
+  }
+
+  stepDown(): void {
+    const core = this.#core;
+    if (core.role === 'leader') becomeFollower(core, core.term, undefined);
   }
 
   forgetLeader(): void {

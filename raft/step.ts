@@ -210,6 +210,7 @@ function handleHeartbeatResponse(
  */
 export function tick(core: Core): void {
   core.electionElapsed++;
+  core.leaderlessElapsed = core.role === 'leader' ? 0 : core.leaderlessElapsed + 1;
   core.lease.promiseElapsed++;
   tickWitness(core);
   if (core.role === 'leader') tickLeader(core);

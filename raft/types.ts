@@ -8,6 +8,12 @@ export type LogIndex = number & { readonly __brand: 'LogIndex' };
 /** Identity of a member: never reused, independent of its addresses. */
 export type NodeId = string;
 
+/**
+ * How well a member could lead; see fitness.ts. An `impaired` member can lead, but should not. A
+ * `stalled` member makes no progress, so as a leader it can only pass its log on.
+ */
+export type Fitness = 'fit' | 'impaired' | 'stalled';
+
 /** Brands a plain number; for decoders and tests. */
 export const asTerm = (value: number): Term => value as Term;
 export const asIndex = (value: number): LogIndex => value as LogIndex;

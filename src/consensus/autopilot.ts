@@ -15,6 +15,7 @@ import {
   type MembershipView,
   type MemberView,
   PRESENT_MS,
+  unfitOf,
 } from './membership.ts';
 import { betterLeader } from './placement.ts';
 
@@ -30,7 +31,12 @@ const SUCCESSOR_STABLE_MS = 15_000;
 const MOVE_PAUSE_MS = 60_000;
 const MOVE_PAUSE_MS_MAX = 3_600_000;
 
-type Watched = { healthySinceMs: number | undefined; heardMs: number; heard: boolean };
+type Watched = {
+  healthySinceMs: number | undefined;
+  unfitSinceMs?: number | undefined;
+  heardMs: number;
+  heard: boolean;
+};
 
 /** Observes the peers during one term of leadership. */
 export class Autopilot {
@@ -39,6 +45,7 @@ export class Autopilot {
   readonly #limits: MembershipLimits;
   readonly #promotionLagMax: number;
   readonly #directory: NonNullable<MembershipOptions['directory']>;
+  readonly #unfit: () => ReadonlySet<NodeId>;
   readonly #watched = new Map<NodeId, Watched>();
   #move = { atMs: Number.NEGATIVE_INFINITY, pauseMs: 0 };
 
@@ -49,6 +56,7 @@ export class Autopilot {
     this.#limits = { votersMax, promotionStableMs, voterGoneMs };
     this.#promotionLagMax = options.promotionLagMax ?? 500;
     this.#directory = options.directory ?? (() => new Map());
+    this.#unfit = unfitOf(options);
   }
 
   /** Forgets all observations: a new leader has none. */
@@ -61,10 +69,12 @@ export class Autopilot {
    */
   observe(status: RaftStatus): readonly ConfChangeStep[] {
     const nowMs = this.#clock.monotonicMs();
+    const unfit = this.#unfit();
     for (const peer of status.progress) {
       if (peer.node === status.id) continue;
       const watched = this.#watched.get(peer.node) ?? unheard(nowMs);
       this.#watched.set(peer.node, watched);
+      watched.unfitSinceMs = unfit.has(peer.node) ? (watched.unfitSinceMs ?? nowMs) : undefined;
       // The core counts every peer as active for the first election timeout; only a matchIndex
       // shows that one answered us.
       if (peer.match > 0) watched.heard = true;
@@ -89,6 +99,7 @@ export class Autopilot {
     if (self === undefined || nowMs < atMs + pauseMs || confState.votersOutgoing.length > 0) return;
     const voters = members.filter(({ node }) => confState.voters.includes(node));
     const able = voters
+      .filter(({ unfitMs }) => unfitMs === undefined)
       .filter(({ node, metered }) => !isWitness(confState, node) && (self.metered || !metered))
       .filter(
         ({ healthyMs, silentMs }) => healthyMs >= SUCCESSOR_STABLE_MS && silentMs < PRESENT_MS,
@@ -113,13 +124,15 @@ export class Autopilot {
     directory: ReturnType<NonNullable<MembershipOptions['directory']>>,
   ): MemberView {
     const nowMs = this.#clock.monotonicMs();
-    const { heardMs, heard, healthySinceMs } = this.#watched.get(node) ?? unheard(nowMs);
+    const { heardMs, heard, healthySinceMs, unfitSinceMs } =
+      this.#watched.get(node) ?? unheard(nowMs);
     const facts = directory.get(node);
     return {
       node,
       zone: facts?.zone,
       metered: facts?.metered === true,
       links: facts?.links,
+      unfitMs: unfitSinceMs === undefined ? undefined : nowMs - unfitSinceMs,
       stale: facts === undefined && directory.size > 0,
       // A member that has not answered this leader yet must not count as present. Otherwise a new
       // leader would count its dead predecessor as present, could demote a live voter, and would be

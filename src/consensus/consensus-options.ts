@@ -63,8 +63,8 @@ export type ConsensusOptions = {
    */
   readonly reads?: 'quorum' | 'lease';
   /**
-   * A disk write that takes this long makes a leader transfer leadership, and keeps this member
-   * from campaigning. Default 5 s.
+   * A member counts as stalled when a write to its disk takes this long, or, while it leads, a
+   * write to a quorum; see hand-over.ts. Default 5 s.
    */
   readonly diskStallMs?: number;
   /** Like `diskStallMs`, for a state machine that does not apply committed entries. Default 5 s. */

@@ -4,7 +4,14 @@
  */
 
 import { isWitness } from '../../raft/quorum.ts';
-import type { ConfChangeStep, LogIndex, NodeId, RaftStatus, Term } from '../../raft/types.ts';
+import type {
+  ConfChangeStep,
+  Fitness,
+  LogIndex,
+  NodeId,
+  RaftStatus,
+  Term,
+} from '../../raft/types.ts';
 import { sleep } from '../lib/async.ts';
 import type { Clock } from '../lib/clock.ts';
 import { hasCode, messageOf, SkeinError } from '../lib/errors.ts';
@@ -33,7 +40,7 @@ export type ControlCommand = {
 
 /** `again`: not now, or not here; the sender retries. */
 type ControlAnswer =
-  | { readonly kind: 'done' }
+  | { readonly kind: 'done'; readonly fitness?: Fitness }
   | { readonly kind: 'refused'; readonly reason: string }
   | { readonly kind: 'again'; readonly reason: string };
 
@@ -43,6 +50,9 @@ export type ControlComponents = {
   readonly engine: Engine;
   readonly leadership: Leadership;
   readonly status: () => RaftStatus;
+  readonly fitness: () => Fitness;
+  /** See `MembershipOptions.unfit`. */
+  readonly unfit: () => ReadonlySet<NodeId>;
   readonly quorumProbe: {
     canSpare(node: NodeId): Promise<QuorumProbeOutcome>;
     firstAnswering(nodes: readonly NodeId[]): Promise<NodeId | undefined>;
@@ -106,8 +116,10 @@ export class Control {
    * must not count as reachable, although it can still answer.
    */
   #answerPing(): ControlAnswer {
-    const silence = diskSilence(this.#components.engine.writeAgeMs);
-    return silence === undefined ? { kind: 'done' } : { kind: 'again', reason: silence.message };
+    const { engine, fitness } = this.#components;
+    const silence = diskSilence(engine.writeAgeMs);
+    if (silence !== undefined) return { kind: 'again', reason: silence.message };
+    return { kind: 'done', fitness: fitness() };
   }
 
   /**
@@ -238,8 +250,8 @@ export class Control {
   }
 
   async #transfer(status: RaftStatus, wanted: NodeId | undefined): Promise<ControlAnswer> {
-    const { engine, leadership, clock } = this.#components;
-    const target = wanted ?? successors(status)[0];
+    const { engine, leadership, clock, unfit } = this.#components;
+    const target = wanted ?? successors(status, unfit())[0];
     if (target === undefined) return { kind: 'refused', reason: 'no other voter can be reached' };
     if (target === status.id) return { kind: 'done' };
     if (!status.confState.voters.includes(target)) {
@@ -262,13 +274,19 @@ export class Control {
   }
 }
 
-/** Returns the voters that could take over leadership, the most up-to-date first. */
-export function successors({ id, confState, progress }: RaftStatus): NodeId[] {
+/**
+ * Returns the voters that could take over leadership: the `unfit` ones last, and otherwise the most
+ * up-to-date first.
+ */
+export function successors(
+  { id, confState, progress }: RaftStatus,
+  unfit: ReadonlySet<NodeId>,
+): NodeId[] {
   return progress
     .filter(({ node, recentlyActive }) => {
       return node !== id && recentlyActive && confState.voters.includes(node);
     })
     .filter(({ node }) => !isWitness(confState, node))
-    .sort((a, b) => b.match - a.match)
+    .sort((a, b) => Number(unfit.has(a.node)) - Number(unfit.has(b.node)) || b.match - a.match)
     .map(({ node }) => node);
 }

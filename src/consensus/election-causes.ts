@@ -32,16 +32,16 @@ export class ElectionCauses {
   }
 
   /**
-   * Must be called for every status, before leadership events. `stall`: the part of this member
-   * that is stalled, if any.
+   * Must be called for every status, before leadership events. `problem`: why this member
+   * should not lead, if there is a reason.
    */
-  observe(was: RaftStatus, status: RaftStatus, stall: StepDown | undefined): void {
+  observe(was: RaftStatus, status: RaftStatus, problem: StepDown | undefined): void {
     if (was.leader === status.leader && was.term === status.term) return;
     const nowMs = this.#clock.monotonicMs();
     if (was.role === 'leader') {
       // A leader that is neither deposed by a later term nor removed has failed its quorum check.
       const isAlone = status.term === was.term && status.confState.voters.includes(status.id);
-      this.#stepDown = stall ?? (isAlone ? 'no-quorum' : undefined);
+      this.#stepDown = problem ?? (isAlone ? 'no-quorum' : undefined);
     }
     this.#vacantSinceMs ??= nowMs;
     if (status.leader === undefined) return;

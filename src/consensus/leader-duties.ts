@@ -1,21 +1,23 @@
 /**
  * Periodic duties of a member beside replication, at every tick: it adapts its election timeout,
- * does not campaign while its disk or its state machine is stalled, and, as leader, transfers
- * leadership in that case and manages the set of voters.
+ * and tells the core how fit it is to lead. A leader also manages the set of voters, and hands over
+ * if it should not lead.
  */
 
 import { isWitness } from '../../raft/quorum.ts';
 import type { RaftNode } from '../../raft/raw-node.ts';
-import type { ConfChangeStep, LogIndex, Message, NodeId } from '../../raft/types.ts';
+import type { ConfChangeStep, Fitness, Message, NodeId, RaftStatus } from '../../raft/types.ts';
 import type { Clock } from '../lib/clock.ts';
 import type { Logger } from '../lib/logger.ts';
 import { Autopilot } from './autopilot.ts';
 import type { Timing } from './consensus-options.ts';
-import { successors } from './control.ts';
 import { ElectionTimeout } from './election-timeout.ts';
 import type { Engine } from './engine.ts';
-import type { MembershipOptions } from './membership.ts';
+import { HandOver } from './hand-over.ts';
+import { type MembershipOptions, unfitOf } from './membership.ts';
+import { OwnFitness, type Unfitness } from './own-fitness.ts';
 import type { QuorumProbe } from './quorum-probe.ts';
+import { type Stall, StallWatch } from './stall-watch.ts';
 import type { StateMachine } from './types.ts';
 
 export type LeaderDutiesComponents = {
@@ -25,7 +27,7 @@ export type LeaderDutiesComponents = {
   readonly machine: Pick<StateMachine, 'silentMs'>;
   /** Runs an action on the core, unless the member has ended. */
   readonly use: (action: (core: RaftNode) => void) => void;
-  readonly quorumProbe: Pick<QuorumProbe, 'canSpare'>;
+  readonly quorumProbe: Pick<QuorumProbe, 'ask' | 'canSpare'>;
   /** Returns the `context` of membership changes. */
   readonly changeContext: () => Uint8Array;
 };
@@ -33,25 +35,11 @@ export type LeaderDutiesComponents = {
 /** Interval of membership checks, and of attempts to transfer leadership. */
 const ROUND_MS = 500;
 
-type StallOptions = {
-  /** Age of a pending write that counts as a stall. */
-  readonly diskMs: number;
-  /** Time without an applied entry, while there are committed ones, that counts as a stall. */
-  readonly applyMs: number;
+const STALLS: Readonly<Record<Stall['of'], string>> = {
+  disk: 'the disk does not answer',
+  apply: 'the state machine does not take what is committed',
+  commit: 'the entries of this leader do not reach the disks of a quorum',
 };
-
-/** The observations at one tick. */
-type StallObservation = {
-  readonly nowMs: number;
-  /** How long the oldest write has been pending. */
-  readonly writeAgeMs: number;
-  readonly commit: LogIndex;
-  readonly applied: LogIndex;
-  /** How long the state machine has not answered. */
-  readonly machineSilentMs: number;
-};
-
-type Stall = { readonly of: 'disk' | 'apply'; readonly ageMs: number };
 
 /** The duties of one member. */
 export class LeaderDuties {
@@ -59,9 +47,10 @@ export class LeaderDuties {
   readonly #electionTimeout: ElectionTimeout;
   readonly #stalls: StallWatch;
   readonly #autopilot: Autopilot;
+  readonly #unfit: () => ReadonlySet<NodeId>;
+  readonly #own = new OwnFitness();
+  readonly #handOver: HandOver;
   #electionTicks: number | undefined;
-  #stalled: Stall['of'] | undefined;
-  #handOvers = 0;
   #nextRoundMs = 0;
   #asking = false;
 
@@ -76,6 +65,12 @@ export class LeaderDuties {
     );
     this.#stalls = new StallWatch({ diskMs: diskStallMs, applyMs: applyStallMs });
     this.#autopilot = new Autopilot(clock, logger, membership);
+    this.#unfit = unfitOf(membership);
+    this.#handOver = new HandOver({
+      ...components,
+      problem: () => this.problem,
+      unfit: this.#unfit,
+    });
   }
 
   /** The election timeout, adapted to late messages, timers and writes. */
@@ -83,9 +78,13 @@ export class LeaderDuties {
     return this.#electionTimeout;
   }
 
-  /** The part of this member that makes no progress, if any. */
-  get stalled(): Stall['of'] | undefined {
-    return this.#stalled;
+  /** Why this member should not lead, if there is a reason. */
+  get problem(): Unfitness | undefined {
+    return this.#own.problem;
+  }
+
+  get fitness(): Fitness {
+    return this.#own.fitness;
   }
 
   /** Must be called for every received message. */
@@ -101,7 +100,6 @@ export class LeaderDuties {
   /** This node has become leader. */
   becameLeader(): void {
     this.#autopilot.reset();
-    this.#handOvers = 0;
   }
 
   /** Must be called once per tick, before the core's `tick`. */
@@ -109,11 +107,14 @@ export class LeaderDuties {
     this.#components.use((core) => {
       const nowMs = this.#components.clock.monotonicMs();
       this.#adaptElectionTimeout(core, nowMs);
-      const stall = this.#watchStalls(core, nowMs);
-      if (nowMs < this.#nextRoundMs || core.status().role !== 'leader') return;
+      const status = core.status();
+      this.#watchFitness(core, status, nowMs);
+      this.#handOver.observe(status);
+      if (nowMs < this.#nextRoundMs || status.role !== 'leader') return;
       this.#nextRoundMs = nowMs + ROUND_MS;
-      if (stall === undefined) this.#lookAfterVoters(core);
-      else this.#transferLeadership(core, stall);
+      const { problem } = this;
+      if (problem !== undefined) void this.#handOver.attempt(status, problem);
+      if (this.fitness !== 'stalled') this.#lookAfterVoters(core);
     });
   }
 
@@ -126,37 +127,20 @@ export class LeaderDuties {
     core.adaptElectionTicks(ticks);
   }
 
-  /**
-   * Detects stalls: a stalled member must not be elected, as it would send heartbeats and commit
-   * nothing.
-   */
-  #watchStalls(core: RaftNode, nowMs: number): Stall | undefined {
+  #watchFitness(core: RaftNode, status: RaftStatus, nowMs: number): void {
     const { engine, machine, logger } = this.#components;
     const { writeAgeMs, applied } = engine;
-    const stall = this.#stalls.observe({
-      nowMs,
-      writeAgeMs,
-      applied,
-      machineSilentMs: machine.silentMs?.() ?? 0,
-      commit: core.status().commit,
-    });
-    if ((stall === undefined) === (this.#stalled === undefined)) return stall;
-    this.#stalled = stall?.of;
-    core.forbidCampaign(stall && OBSTACLES[stall.of]);
-    if (stall === undefined)
+    const machineSilentMs = machine.silentMs?.() ?? 0;
+    const stall = this.#stalls.observe({ nowMs, writeAgeMs, applied, machineSilentMs, status });
+    const { problem: before } = this.#own;
+    const problem = stall?.of ?? (this.#unfit().has(status.id) ? 'impaired' : undefined);
+    this.#own.observe(problem, status.role, nowMs);
+    core.setFitness(this.#own.fitness);
+    if (problem === before) return;
+    if (stall !== undefined) logger.error(stall, STALLS[stall.of]);
+    else if (before === 'disk' || before === 'apply') {
       logger.info({ applied }, 'the disk and the state machine answer again');
-    else logger.error(stall, OBSTACLES[stall.of]);
-    return stall;
-  }
-
-  /** Transfers leadership to each voter in turn: the last target may have the same problem. */
-  #transferLeadership(core: RaftNode, stall: Stall): void {
-    const status = core.status();
-    if (status.transferTarget !== undefined) return;
-    const able = successors(status);
-    const target: NodeId | undefined = able[this.#handOvers++ % Math.max(1, able.length)];
-    this.#components.logger.error({ ...stall, target }, 'transferring leadership');
-    if (target !== undefined) core.transferLeadership(target);
+    }
   }
 
   #lookAfterVoters(core: RaftNode): void {
@@ -185,43 +169,5 @@ export class LeaderDuties {
     if (steps.length === 0) return;
     const context = this.#components.changeContext();
     this.#components.use((core) => core.proposeConfChange({ steps, context }));
-  }
-}
-
-const OBSTACLES: Readonly<Record<Stall['of'], string>> = {
-  disk: 'the disk does not answer',
-  apply: 'the state machine does not take what is committed',
-};
-
-/**
- * Detects a member that sends heartbeats but makes no progress: its disk does not answer, or its
- * state machine does not apply committed entries. As a leader it has to transfer leadership, and it
- * must not be elected meanwhile.
- */
-export class StallWatch {
-  readonly #options: StallOptions;
-  /** The applied index, and since when it has not advanced despite committed entries. */
-  #standing: { readonly applied: LogIndex; readonly sinceMs: number } | undefined;
-
-  constructor(options: StallOptions) {
-    this.#options = options;
-  }
-
-  /** Must be called at every tick; returns the stall, if any. */
-  observe({
-    nowMs,
-    writeAgeMs,
-    commit,
-    applied,
-    machineSilentMs,
-  }: StallObservation): Stall | undefined {
-    if (applied >= commit) this.#standing = undefined;
-    else if (this.#standing?.applied !== applied) this.#standing = { applied, sinceMs: nowMs };
-    const { diskMs, applyMs } = this.#options;
-    // Entries that are not durable are not applied either: report the cause, not its consequence.
-    if (writeAgeMs >= diskMs) return { of: 'disk', ageMs: writeAgeMs };
-    const standingMs = this.#standing === undefined ? 0 : nowMs - this.#standing.sinceMs;
-    const ageMs = Math.max(standingMs, machineSilentMs);
-    return ageMs >= applyMs ? { of: 'apply', ageMs } : undefined;
   }
 }

@@ -26,6 +26,7 @@ import { LeaderDuties } from './leader-duties.ts';
 import { Leadership } from './leadership.ts';
 import { LevelKeeper, type LevelReport } from './level-keeper.ts';
 import { ForkGuard } from './lineage/fork-guard.ts';
+import { unfitOf } from './membership.ts';
 import { MessageFlow } from './message-flow.ts';
 import { Pace } from './pace.ts';
 import { ProposalRouter } from './proposal-router.ts';
@@ -203,6 +204,8 @@ export class Member implements ConsensusMember {
       engine: this.#engine,
       leadership: this.#leadership,
       status: this.#coreStatus,
+      fitness: () => this.#duties.fitness,
+      unfit: unfitOf(options.membership),
       quorumProbe: this.#quorumProbe,
       changeContext,
     });
@@ -494,7 +497,7 @@ export class Member implements ConsensusMember {
     this.#boundary.follow(status.confState);
     if (was.role !== 'leader' && status.role === 'leader') this.#duties.becameLeader();
     this.#awaited.observe(was, status);
-    this.#causes.observe(was, status, this.#duties.stalled);
+    this.#causes.observe(was, status, this.#duties.problem);
     const changed = this.#leadership.observe(status);
     if (changed.lost) {
       this.#proposals.leadershipLost();

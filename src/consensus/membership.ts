@@ -1,9 +1,10 @@
 /**
  * Decides which members vote: a pure function of the leader's observations, one small step at a
  * time. Members join as learners; the leader promotes those that keep up, in pairs where one alone
- * would leave an even number of voters; it replaces voters that are gone, and spreads the voters
- * over zones; where zones leave a choice, it prefers voters that reach each other directly. A
- * witness votes only where it turns an even number of voting replicas into an odd number of voters.
+ * would leave an even number of voters; it replaces voters that are gone or stay unfit, and spreads
+ * the voters over zones; where zones leave a choice, it prefers voters that reach each other
+ * directly. A witness votes only where it turns an even number of voting replicas into an odd
+ * number of voters.
  *
  * Three rules hold in every round. A promotion is never combined with a demotion: only one machine
  * of uncertain state changes at a time. The reachable voters must be a majority after every step.
@@ -23,13 +24,18 @@ export type MembershipOptions = {
   readonly promotionLagMax?: number;
   /** How long a learner must have kept up. Default 1000 ms. */
   readonly promotionStableMs?: number;
-  /** How long a voter must be silent to be replaced by a learner. Default 60 000 ms. */
+  /** How long a voter must be silent or unfit to be replaced by a learner. Default 60 000 ms. */
   readonly voterGoneMs?: number;
   /**
    * Returns the cluster's records of its members; empty while there are none. A member without a
    * record is stale: left over from an interrupted join or removal. Default: no records.
    */
   readonly directory?: () => ReadonlyMap<NodeId, MemberFacts>;
+  /**
+   * Returns the members that should neither lead nor vote, which may include this one. They still
+   * do both where no fit member can. Called at every tick. Default: none.
+   */
+  readonly unfit?: () => ReadonlySet<NodeId>;
 };
 
 export type MemberFacts = {
@@ -60,6 +66,8 @@ export type MemberView = {
   readonly zone: string | undefined;
   readonly metered?: boolean;
   readonly links?: LinkReport | undefined;
+  /** How long it has been unfit; undefined if it is fit. */
+  readonly unfitMs?: number | undefined;
   /** True if the cluster has no record of the member. */
   readonly stale: boolean;
   /** How long it has been caught up and answering; 0 if it is not. */
@@ -91,6 +99,12 @@ export type MembershipDecision = {
 export const PRESENT_MS = 2_000;
 /** The fewest voters that survive the loss of one. */
 const VOTERS_FOR_FAILOVER = 3;
+const NOBODY: ReadonlySet<NodeId> = new Set();
+
+/** Returns `options.unfit`, or its default. */
+export function unfitOf(options: MembershipOptions | undefined): () => ReadonlySet<NodeId> {
+  return options?.unfit ?? (() => NOBODY);
+}
 
 /**
  * Returns how many of `members` should vote: an odd number, as two of two is less available than
@@ -193,8 +207,8 @@ class MembershipRules {
 
   /**
    * Demotes surplus voters: gone ones first, then silent ones, then a witness that is not needed,
-   * then metered ones, then those in the zone with most voters, then those with the worst links;
-   * never the leader.
+   * then unfit ones, then metered ones, then those in the zone with most voters, then those with
+   * the worst links; never the leader.
    */
   demoteSurplus(): MembershipDecision | undefined {
     if (this.#voters.length <= this.#target) return undefined;
@@ -204,6 +218,8 @@ class MembershipRules {
       others.find((voter) => this.#isGone(voter)) ??
       others.find((voter) => !this.#isPresent(voter)) ??
       this.#surplusWitness() ??
+      replicas.find((voter) => this.#staysUnfit(voter)) ??
+      replicas.find((voter) => !isFit(voter)) ??
       replicas.find(({ metered }) => metered) ??
       replicas.toSorted(byPlace(this.#replicasOf(this.#voters))).at(-1);
     if (node === undefined || !this.#canSpare(node)) return undefined;
@@ -236,8 +252,7 @@ class MembershipRules {
     while (chosen.length < seats) {
       const compare = byPlace([...replicas, ...chosen]);
       const left = this.#ready.filter((member) => !chosen.includes(member));
-      const unmetered = left.filter(({ metered }) => !metered);
-      const best = (unmetered.length > 0 ? unmetered : left).reduce((a, b) =>
+      const best = preferring(preferring(left, isFit), ({ metered }) => !metered).reduce((a, b) =>
         compare(b, a) < 0 ? b : a,
       );
       chosen.push(best);
@@ -252,21 +267,28 @@ class MembershipRules {
   }
 
   /**
-   * Promotes a learner in place of a witness or a metered voter, in a zone with too few voters, or
-   * with better links than a voter; the next round demotes the surplus voter.
+   * Promotes a fit learner in place of a witness, an unfit voter or a metered one, in a zone with
+   * too few voters, or with better links than a voter; the next round demotes the surplus voter.
    */
   rebalance(): MembershipDecision | undefined {
     const replicas = this.#replicasOf(this.#voters);
     if (this.#voters.length !== this.#target || !replicas.every((one) => this.#isPresent(one)))
       return undefined;
-    const unmetered = this.#ready.filter(({ metered }) => !metered);
-    const successor = this.#surplusWitness() && (unmetered[0] ?? this.#ready[0]);
+    const fit = this.#ready.filter(isFit);
+    const unmetered = fit.filter(({ metered }) => !metered);
+    const successor = this.#surplusWitness() && (unmetered[0] ?? fit[0]);
     if (successor !== undefined && this.#canCarry([successor])) {
       return promote([successor], 'a replica can vote in place of a witness');
     }
     if (!this.#voters.every((one) => this.#isPresent(one))) return undefined;
     const crowding = zonesOf(replicas);
     const others = replicas.filter(({ node }) => node !== this.#self);
+    const [fitter] = others.some((one) => this.#staysUnfit(one))
+      ? unmetered.toSorted(byPlace(replicas))
+      : [];
+    if (fitter !== undefined && this.#canCarry([fitter])) {
+      return promote([fitter], 'a voter stays unfit');
+    }
     const most = Math.max(0, ...others.map(crowding));
     const [relief] = others.some(({ metered }) => metered) ? unmetered : [];
     if (relief !== undefined && this.#canCarry([relief])) {
@@ -315,6 +337,10 @@ class MembershipRules {
     return node !== this.#self && silentMs >= this.#limits.voterGoneMs;
   }
 
+  #staysUnfit({ unfitMs }: MemberView): boolean {
+    return unfitMs !== undefined && unfitMs >= this.#limits.voterGoneMs;
+  }
+
   #isPresent({ node, silentMs }: MemberView): boolean {
     return node === this.#self || silentMs < PRESENT_MS;
   }
@@ -342,6 +368,18 @@ class MembershipRules {
 function eligibleOf(members: readonly MemberView[]): number {
   const unmetered = members.filter(({ metered }) => !metered).length;
   return Math.max(unmetered, Math.min(members.length, VOTERS_FOR_FAILOVER));
+}
+
+function isFit({ unfitMs }: MemberView): boolean {
+  return unfitMs === undefined;
+}
+
+/** Returns the `members` that are `wanted`, or all of them if none is. */
+function preferring(
+  members: readonly MemberView[],
+  wanted: (member: MemberView) => boolean,
+): readonly MemberView[] {
+  return members.some(wanted) ? members.filter(wanted) : members;
 }
 
 /** Orders members by how well they fit to `voters`, the best first: by zone, then by links. */

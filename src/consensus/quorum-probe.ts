@@ -3,9 +3,11 @@
  * last heartbeats may be seconds old, and a group that removes a live voter while another is dead
  * cannot undo it. For example, one of three voters dies, and the leader then demotes or removes the
  * other follower. Of the two voters that are left one is dead, so no entry is ever committed again.
+ *
+ * The same probe tells a leader that wants to hand over how fit the voters are.
  */
 
-import type { NodeId, RaftStatus } from '../../raft/types.ts';
+import type { Fitness, NodeId, RaftStatus } from '../../raft/types.ts';
 import type { Mesh } from '../mesh/types.ts';
 import { CONTROL_METHOD, type QuorumProbeOutcome } from './control.ts';
 import { removalFault } from './membership.ts';
@@ -14,6 +16,9 @@ export type QuorumProbeComponents = {
   readonly mesh: Pick<Mesh, 'request'>;
   readonly status: () => Pick<RaftStatus, 'id' | 'term' | 'role' | 'confState'>;
 };
+
+/** A member's own word on how well it could lead. `disk-silent`: it cannot even acknowledge. */
+export type ProbeAnswer = Fitness | 'disk-silent';
 
 /** Voters that take longer to answer count as unreachable. */
 const ANSWER_MS = 1_000;
@@ -49,21 +54,34 @@ export class QuorumProbe {
     return first;
   }
 
-  stop(): void {
-    this.#shutdown.abort();
-  }
-
-  async #answering(nodes: readonly NodeId[]): Promise<ReadonlySet<NodeId>> {
+  /** Returns the answers of `nodes`, in their order, without the nodes that gave none in time. */
+  async ask(nodes: readonly NodeId[]): Promise<ReadonlyMap<NodeId, ProbeAnswer>> {
     const { mesh } = this.#components;
     const options = { deadlineMs: ANSWER_MS, signal: this.#shutdown.signal };
     const answers = await Promise.all(
       nodes.map((node) =>
         mesh.request(node, CONTROL_METHOD, { order: 'ping' }, options).then(
-          (answer) => ((answer as { kind?: unknown } | undefined)?.kind === 'done' ? [node] : []),
+          (answer) => [[node, parseAnswer(answer)] as const],
           () => [],
         ),
       ),
     );
-    return new Set(answers.flat());
+    return new Map(answers.flat());
   }
+
+  stop(): void {
+    this.#shutdown.abort();
+  }
+
+  async #answering(nodes: readonly NodeId[]): Promise<ReadonlySet<NodeId>> {
+    const answers = await this.ask(nodes);
+    return new Set(answers.keys().filter((node) => answers.get(node) !== 'disk-silent'));
+  }
+}
+
+/** A member of release 0.5.0 or earlier names no fitness, and counts as fit. */
+function parseAnswer(answer: unknown): ProbeAnswer {
+  const { kind, fitness } = (answer ?? {}) as Partial<Record<string, unknown>>;
+  if (kind !== 'done') return 'disk-silent';
+  return fitness === 'impaired' || fitness === 'stalled' ? fitness : 'fit';
 }

@@ -5,6 +5,7 @@
 import type { ConfState, LogIndex, NodeId, ProgressStatus, Role, Term } from '../../raft/types.ts';
 import type { SkeinError } from '../lib/errors.ts';
 import type { LevelReport } from './level-keeper.ts';
+import type { Unfitness } from './own-fitness.ts';
 import type { OldestStored } from './storage.ts';
 
 /** A committed entry for the state machine. */
@@ -110,8 +111,8 @@ export type Election =
       readonly vacantMs: number;
     };
 
-/** Why a leader gave up by itself: its disk or its state machine stalled, or it was cut off. */
-export type StepDown = 'disk' | 'apply' | 'no-quorum';
+/** Why a leader gave up by itself: it was unfit to lead, or it was cut off. */
+export type StepDown = Unfitness | 'no-quorum';
 
 export type LeadershipEvent =
   /** This node leads `term`, and has applied all entries of earlier terms. */

@@ -29,7 +29,8 @@ t.test('control: leadership is transferred to the most up-to-date active voter',
     confState: { voters: ['a', 'b', 'c', 'd'] },
     progress: [peer('b', 5), peer('c', 9), peer('d', 10, false), peer('l', 10)],
   } as unknown as RaftStatus;
-  t.strictSame(successors(status), ['c', 'b']);
+  t.strictSame(successors(status, new Set()), ['c', 'b']);
+  t.strictSame(successors(status, new Set(['c'])), ['b', 'c'], 'an unfit voter comes last');
 });
 
 async function voterAndLearner(t: Test): Promise<TestCluster> {

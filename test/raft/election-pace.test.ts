@@ -96,16 +96,3 @@ t.test('election: a longer election timeout delays check-quorum as well', async 
   solo.tick(1);
   t.equal(solo.status.role, 'follower');
 });
-
-t.test(
-  'election: a member forbidden to campaign ignores TimeoutNow, and still votes',
-  async (t) => {
-    const solo = new Solo();
-    solo.node.forbidCampaign('its disk does not answer');
-    t.same(solo.tick(100), []);
-    t.same(solo.step({ type: 'timeout-now', term: 1 }), []);
-    t.match(solo.step({ type: 'vote', term: 2, ...upToDate }), [{ reject: false }]);
-    solo.node.forbidCampaign(undefined);
-    t.match(solo.tick(10).slice(0, 2), [{ type: 'pre-vote' }, { type: 'pre-vote' }]);
-  },
-);

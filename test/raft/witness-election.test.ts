@@ -14,7 +14,7 @@ function ledByWitness(site = new Site(), ...others: string[]): Site {
   site.kill('a', ...others);
   site.get('w').node.forgetLeader();
   site.get('b').node.forgetLeader();
-  site.get('b').node.forbidCampaign('stalled');
+  site.get('b').node.setFitness('stalled');
   site.ticksUntilLeads('w');
   return site;
 }
@@ -57,11 +57,11 @@ t.test("witness: it replaces a survivor's longer tail of an older term", async (
 });
 
 t.test('witness: a replica with the same log refuses it, unless it may not lead', async (t) => {
-  for (const stalled of [undefined, 'stalled']) {
+  for (const stalled of [undefined, 'stalled'] as const) {
     const site = new Site();
     site.kill('a');
     site.get('b').node.forgetLeader();
-    site.get('b').node.forbidCampaign(stalled);
+    site.get('b').node.setFitness(stalled ?? 'fit');
     site.get('w').node.campaign();
     site.settle();
     t.same(site.leaders, stalled ? ['a', 'w'] : ['a']);
@@ -72,7 +72,7 @@ t.test('witness: a survivor that may not campaign does not hold on to a dead lea
   for (const seed of SEEDS) {
     const site = new Site(undefined, { seed });
     site.kill('a');
-    site.get('b').node.forbidCampaign('stalled');
+    site.get('b').node.setFitness('stalled');
     site.get('w').node.forgetLeader();
     t.ok(site.ticksUntilLeads('w') <= 6 * TIMEOUT, `seed ${seed}`);
   }
@@ -147,12 +147,12 @@ t.test(
     site.change({ kind: 'remove', node: 'c' }, { kind: 'add-voter', node: 'b' });
     site.tick(2);
     site.kill('a', 'c');
-    site.get('b').node.forbidCampaign('stalled');
+    site.get('b').node.setFitness('stalled');
     site.get('w').node.forgetLeader();
     t.ok(site.ticksUntilLeads('w') <= 6 * TIMEOUT);
     site.tick(2);
     t.same(site.get('w').node.status().confState.votersOutgoing, ['a', 'b', 'w']);
-    site.get('b').node.forbidCampaign(undefined);
+    site.get('b').node.setFitness('fit');
     site.ticksUntilLeads('b');
     t.same(site.get('w').node.status().confState.votersOutgoing, []);
   },
@@ -182,7 +182,7 @@ t.test('witness: as leader it takes no proposal, and hands over as soon as it ca
   const steps = [{ kind: 'remove', node: 'a' }] as const;
   t.same(node.proposeConfChange({ steps, context: bytes('') }), refusal);
   site.tick(3 * TIMEOUT + 1);
-  site.get('b').node.forbidCampaign(undefined);
+  site.get('b').node.setFitness('fit');
   t.equal(site.ticksUntilLeads('b'), 1);
 });
 

@@ -14,6 +14,8 @@ type Components = {
 const STEP_DOWNS: Readonly<Record<StepDown, string>> = {
   disk: 'its disk did not answer',
   apply: 'its main thread was stalled and applied no entries',
+  commit: 'its entries did not reach the disks of a majority of the voters',
+  impaired: 'the node was impaired',
   'no-quorum': 'it could not reach a majority of the voters',
 };
 

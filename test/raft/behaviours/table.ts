@@ -35,7 +35,6 @@ const driver = (file: string, find: string, replace = ''): Edit => ({
 const election = 'raft/paper-election.test.ts';
 const replication = 'raft/paper-replication.test.ts';
 const durability = 'raft/durability.test.ts';
-const pace = 'raft/election-pace.test.ts';
 const lease = 'raft/lease.test.ts';
 const limits = 'raft/limits.test.ts';
 const log = 'raft/log.test.ts';
@@ -557,20 +556,25 @@ export const behaviours: readonly Behaviour[] = [
       guard(
         'consensus/leader-duties.test.ts',
         'stalls: a leader * transfers leadership, and is not elected again',
-        driver('leader-duties.ts', 'ageMs >= applyMs', 'standingMs < 0'),
+        driver('stall-watch.ts', 'ageMs >= applyMs', 'standingMs < 0'),
       ),
       guard(
         'consensus/leader-duties.test.ts',
         'stalls: a leader * transfers leadership, and is not elected again',
-        driver('leader-duties.ts', 'writeAgeMs >= diskMs', 'writeAgeMs < 0'),
+        driver('stall-watch.ts', 'writeAgeMs >= diskMs', 'writeAgeMs < 0'),
       ),
       guard(
-        pace,
-        'election: a member forbidden to campaign ignores TimeoutNow, and still votes',
+        'raft/fitness.test.ts',
+        'fitness: a stalled member ignores TimeoutNow, and still votes',
         core(
           'election.ts',
-          '  if (core.campaignForbidden !== undefined) return core.campaignForbidden;\n',
+          "  if (kind === 'transfer' && core.fitness === 'stalled') return 'is stalled';\n",
         ),
+      ),
+      guard(
+        'raft/fitness.test.ts',
+        'fitness: *, the voter with the longest log is elected as a last resort',
+        core('fitness.ts', 'core.leaderlessElapsed <', '0 <'),
       ),
     ],
   },
