@@ -27,6 +27,8 @@ export type ControlRequest = {
   readonly body?: object;
   /** Default 10 s. */
   readonly deadlineMs?: number;
+  /** Ends the request before its deadline. */
+  readonly signal?: AbortSignal | undefined;
 };
 
 /**
@@ -36,14 +38,15 @@ export type ControlRequest = {
  */
 export async function callControl<T>(socketPath: string, options: ControlRequest): Promise<T> {
   const { method, path, body, deadlineMs = DEADLINE_MS } = options;
-  const signal = AbortSignal.timeout(deadlineMs);
+  const timeout = AbortSignal.timeout(deadlineMs);
+  const signal = options.signal ? AbortSignal.any([timeout, options.signal]) : timeout;
   const text = body === undefined ? undefined : JSON.stringify(body);
   // Set the length explicitly, because Node.js adds no Content-Length to a DELETE.
   const length = Buffer.byteLength(text ?? '');
   const headers = { 'content-type': 'application/json', 'content-length': length };
   const answer = await exchange({ socketPath, method, path, headers, signal }, text).catch(
     (cause: unknown) => {
-      throw signal.aborted ? late(deadlineMs, cause) : unanswered(socketPath, cause);
+      throw timeout.aborted ? late(deadlineMs, cause) : unanswered(socketPath, cause);
     },
   );
   return decode(answer);
@@ -74,7 +77,7 @@ function refusal(text: string): SkeinError {
  */
 export async function streamControl(
   socketPath: string,
-  options: ControlRequest & { readonly signal?: AbortSignal | undefined },
+  options: ControlRequest,
 ): Promise<AsyncIterable<Buffer>> {
   const { method, path, body, deadlineMs = DEADLINE_MS, signal } = options;
   const { promise, resolve, reject } = Promise.withResolvers<IncomingMessage>();

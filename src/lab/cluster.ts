@@ -4,12 +4,13 @@
  */
 
 import { type ChildProcess, spawn } from 'node:child_process';
-import { callControl } from '../control/client.ts';
+import { type ControlRequest, callControl } from '../control/client.ts';
 import type { NodeStatusReport } from '../control/types.ts';
 import type { SiteReport } from '../control/witness-types.ts';
 import { SkeinError } from '../lib/errors.ts';
 import type { IpFamily } from '../lib/ip.ts';
 import { runCommand } from '../lib/linux/command.ts';
+import { awaitLeader, leaderAmong } from './await-leader.ts';
 import { kubeconfigPath, MAIN_CLUSTER, onlyCluster } from './cluster-plan.ts';
 import type { DiskCondition } from './disk-condition.ts';
 import {
@@ -33,6 +34,7 @@ import { type HostPlan, hostOf, type LabPlan, nodesOf, spareAddress } from './pl
 import { controlSocketOf } from './session.ts';
 import { loadLab } from './state.ts';
 import { siteOf } from './status.ts';
+import { type LoggedTerm, readTerms } from './terms.ts';
 import { waitUntil } from './wait.ts';
 
 export type Output = { readonly code: number; readonly stdout: string; readonly stderr: string };
@@ -108,26 +110,30 @@ export class LabCluster {
     return this.#host(host).dir;
   }
 
-  /** Returns the cluster status of a host's process, or undefined when it does not answer. */
+  /** Returns the cluster status of a host's process, or undefined without an answer within 1 s. */
   status(host: string): Promise<NodeStatusReport | undefined> {
-    return callControl<NodeStatusReport>(controlSocketOf(this.#host(host)), {
-      method: 'GET',
-      path: '/status',
-      deadlineMs: STATUS_DEADLINE_MS,
-    }).catch(() => undefined);
+    return this.#askStatus(host, { deadlineMs: STATUS_DEADLINE_MS });
   }
 
-  /** Waits for a leader; returns the host with the newest term. */
+  /**
+   * Waits for a leader, even if it answers slowly; returns the host with the newest term. The error
+   * at the deadline says whether the logs show a leader.
+   */
   leader(deadlineMs = DEADLINE_MS): Promise<string> {
-    return waitUntil('a leader', () => this.leaderNow(), { deadlineMs });
+    // A request outlasts the wait, so that a host that never answers counts as silent at the end.
+    const ask = (host: string, signal: AbortSignal) =>
+      this.#askStatus(host, { deadlineMs: deadlineMs + DEADLINE_MS, signal });
+    return awaitLeader({ hosts: this.hosts, ask, terms: () => this.terms() }, deadlineMs);
   }
 
-  /** Returns the current leader, by the newest term. */
+  /** Returns the host that says within 1 s that it leads. Undefined may also mean a slow leader. */
   async leaderNow(): Promise<string | undefined> {
-    const statuses = await Promise.all(this.hosts.map((host) => this.status(host)));
-    const leading = statuses.filter((status) => status?.role === 'leader' && status.quorum);
-    leading.sort((a, b) => (b?.term ?? 0) - (a?.term ?? 0));
-    return leading[0]?.node;
+    return leaderAmong(await Promise.all(this.hosts.map((host) => this.status(host))));
+  }
+
+  /** Returns the terms that had a leader according to the hosts' logs, the oldest first. */
+  terms(): Promise<LoggedTerm[]> {
+    return readTerms(nodesOf(this.#ownPlan));
   }
 
   /** Returns the pid of a host's Skein process in this machine's pid namespace. */
@@ -315,6 +321,12 @@ export class LabCluster {
 
   #host(name: string): HostPlan {
     return hostOf(this.#plan, name);
+  }
+
+  #askStatus(host: string, limits: Pick<ControlRequest, 'deadlineMs' | 'signal'>) {
+    const request = { method: 'GET', path: '/status', ...limits } as const;
+    const socket = controlSocketOf(this.#host(host));
+    return callControl<NodeStatusReport>(socket, request).catch(() => undefined);
   }
 
   async #enterCommand(host: string): Promise<string[]> {

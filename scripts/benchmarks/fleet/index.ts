@@ -22,6 +22,13 @@ type Scene = {
   readonly sites: SimulatedSites;
 };
 
+type HubOptions = {
+  readonly nodes: number;
+  readonly sitesMax: number;
+  /** Further flags of every node. Default none. */
+  readonly flags?: readonly string[];
+};
+
 /** The figures of a hub with `count` sites. */
 type Figures = Awaited<ReturnType<typeof measureIdle>> & {
   readonly count: number;
@@ -69,22 +76,30 @@ export function benchFleet(quick: boolean): Promise<Row[]> {
 /** Kills the leader of a hub of three nodes, so that all sites dial at once. */
 export function benchFleetFailover(quick: boolean): Promise<Row[]> {
   const count = quick ? 100 : 3000;
-  return onHub({ nodes: 3, sitesMax: count }, async (scene) => {
+  return onHub({ nodes: 3, sitesMax: count, flags: ['--log-level=info'] }, async (scene) => {
     const { cluster, sites } = scene;
     await sites.growTo(count);
     await rollOut(scene, count, 'POST');
-    const term = async () => Number((await cluster.status(await cluster.leader()))?.term);
     const leader = await cluster.leader();
-    let firstTerm = 0;
+    const before = (await cluster.terms()).length;
+    const killedAtMs = Date.now();
     sites.losses = 0;
     const tookMs = await timeOf(async () => {
       await cluster.kill(leader);
-      firstTerm = await term();
+      await cluster.leader();
       await waitUntil('all sites to notice', async () => sites.losses >= count);
       await sites.connected();
     });
-    const elections = (await term()) - firstTerm;
+    // The logs tell when a leader was elected, whereas its answers wait behind the sites' dials.
+    const [successor, ...further] = (await cluster.terms()).slice(before);
+    const electedMs = Date.parse(successor?.gainedAt ?? '') - killedAtMs;
+    const elections = further.length;
     return [
+      {
+        what: "from the leader's SIGKILL until the next leader",
+        measured: `${(electedMs / 1000).toFixed(1)} s`,
+        goal: 'none',
+      },
       atMost(
         `from the leader's SIGKILL until ${sitesText(count)} are back`,
         tookMs / 1000,
@@ -103,11 +118,11 @@ export function benchFleetFailover(quick: boolean): Promise<Row[]> {
 }
 
 async function onHub(
-  { nodes, sitesMax }: { readonly nodes: number; readonly sitesMax: number },
+  { nodes, sitesMax, flags = [] }: HubOptions,
   measure: (scene: Scene) => Promise<Row[]>,
 ): Promise<Row[]> {
   const program = await buildProgram();
-  const lab = await startBenchLab(NAME, nodes, { program });
+  const lab = await startBenchLab(NAME, nodes, { program, flags });
   const api = new ApiClient(lab.target(0), DEADLINE_MS);
   try {
     const cluster = await LabCluster.open(NAME);
