@@ -10,6 +10,9 @@ import type { Node } from './kinds.ts';
 export const SKEIN_DOWN_MESSAGE =
   'The Skein process stopped posting node status. Its host answers, so its pods stay ready.';
 
+/** The Ready condition's message while a node's machine shuts down; the kubelet's. */
+export const NODE_SHUTTING_DOWN = 'node is shutting down';
+
 /** A node sets it on its own Node: the time at which Skein last stopped in order there. */
 export const STOPPED_AT_ANNOTATION = 'skein.io/stopped-at';
 
@@ -27,7 +30,7 @@ export function isHostUp(node: Pick<Node, 'status'>): boolean {
   return ready?.status === 'True' || ready?.message === SKEIN_DOWN_MESSAGE;
 }
 
-/** As `isHostUp`, but also true for a node that reports itself as not ready. False without a node. */
+/** As `isHostUp`, but also true for a node that reports, yet is not ready. False without a node. */
 export function isHostAlive(node: Pick<Node, 'status'> | undefined): boolean {
   const ready = findCondition(node, 'Ready');
   return ready?.status === 'False' || isHostUp(node ?? {});

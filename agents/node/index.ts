@@ -1,5 +1,6 @@
 /** The registry of node agents. Each runs on every replica, most on workers too. Only this file connects them. */
 
+import type { Evidence } from '../../src/contracts/node-health.ts';
 import type { Registry } from '../../src/lib/metrics.ts';
 import type { ObjectApi } from '../common/manifests/object-api.ts';
 import type { ProxyReport } from '../common/routing/ingress-services.ts';
@@ -27,6 +28,7 @@ import type { ImageFolderOptions, LoadedImages } from './image-folder/ports.ts';
 import { createIngressAgent, type IngressOptions } from './ingress/ingress-agent.ts';
 import { createManifestsAgent } from './manifests/manifests-agent.ts';
 import { sandboxOf } from './network/attachments.ts';
+import { hasOwnCni } from './network/cni.ts';
 import { VXLAN_PORT } from './network/links.ts';
 import { createNetworkAgent, type NetworkAgent, type NetworkOptions } from './network/network.ts';
 import type { PodNetworkAgent } from './network/pod-network.ts';
@@ -63,6 +65,7 @@ export type NodeAgentsDeps = NodeAgentDeps & {
   readonly members: Members;
   readonly routing: RoutingSource;
   readonly ruleHealth: RuleHealth;
+  readonly evidence: Evidence;
   readonly metrics: Pick<Registry, 'include'>;
   /** Undefined on a worker, which reads no manifests. */
   readonly objectApi: ObjectApi | undefined;
@@ -124,8 +127,11 @@ export function createNodeAgents(deps: NodeAgentsDeps, options: NodeAgentsOption
   const dns = createDnsAgent(routed, { ...options.dns, isWorker: deps.objectApi === undefined });
   const ingress = createIngressAgent(routed, options.ingress);
   const { agents: volumes, ...ofVolumes } = volumesOnDisk(deps, options);
+  // Another CNI plugin may look its pod up in the API, and would then refuse every test sandbox.
+  const probeNetwork = async () =>
+    (await hasOwnCni(options.network.confDir)) ? undefined : network.pods;
   const pods = createPodsAgent(
-    { ...deps, ...deps.pods, network: podNetwork, ...ofVolumes },
+    { ...deps, ...deps.pods, network: podNetwork, probeNetwork, ...ofVolumes },
     { ...options.pods, clusterDns: clusterDnsOf(dns, options.dns) },
   );
   const runningPods = async () =>

@@ -2,10 +2,10 @@
 
 /** The parts of a node that can be reported as broken, the most serious first. */
 export const NODE_PARTS = [
+  'descriptors',
   'disk',
   'runtime',
-  'pod-network',
-  'descriptors',
+  'sandbox',
   'cluster-state',
   'service-rules',
   'link',
@@ -34,6 +34,8 @@ export type Probe = {
   readonly what: string;
   /** Interval at which the probe runs without a doubt. Default: only after a doubt. */
   readonly periodMs?: number;
+  /** How long a run may take before the part counts as hung. Default 7 s. */
+  readonly patienceMs?: number;
   /**
    * Rejects if the part does not work. `isThorough` is false for the periodic runs, which must cost
    * next to nothing.
@@ -49,8 +51,11 @@ export interface Evidence {
   addProbe(part: NodePart, probe: Probe): () => void;
   /** Has the probe of `part` run soon. A doubt alone is never a symptom. */
   doubt(part: NodePart): void;
-  /** Returns `work`, and doubts `parts` if the work fails or is slow. */
-  watch<T>(parts: readonly NodePart[], work: Promise<T>): Promise<T>;
+  /**
+   * Observes `work`, which cannot succeed unless `part` works. If the work fails or is slow, the part
+   * is doubted. If it succeeds, a pending probe of the part is only slow, and gets more time.
+   */
+  watch(part: NodePart, work: Promise<unknown>): void;
   /** The current symptoms, the most serious first. */
   symptoms(): readonly Symptom[];
   /** Calls `listener` when the symptoms have changed. Returns the function that unsubscribes. */

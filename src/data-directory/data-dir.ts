@@ -124,6 +124,8 @@ export type DataPaths = {
   readonly snapshots: string;
   readonly snapshotPassphrase: string;
   readonly socket: string;
+  /** Synced now and then to test the disk. It holds no data. */
+  readonly diskProbe: string;
   readonly adminKubeconfig: string;
   /** Records of changes outside the directory, for a reset. */
   readonly hostChanges: string;
@@ -163,6 +165,7 @@ export function dataPaths(root: string): DataPaths {
     snapshots: `${root}/snapshots`,
     snapshotPassphrase: `${root}/snapshot-passphrase`,
     socket: `${root}/skein.sock`,
+    diskProbe: `${root}/disk-probe`,
     adminKubeconfig: `${root}/admin.kubeconfig`,
     hostChanges: `${root}/host-changes.json`,
     mergedContexts: `${root}/merged-contexts.json`,

@@ -12,9 +12,6 @@ import type { Clock } from '../lib/clock.ts';
 import type { Logger } from '../lib/logger.ts';
 import { type Finding, ProbeLoop } from './probe-loop.ts';
 
-/** Watched work that takes longer than this causes a doubt. */
-const SLOW_MS = 2_000;
-
 export class NodeEvidence implements Evidence {
   readonly #clock: Clock;
   readonly #log: Logger;
@@ -55,13 +52,8 @@ export class NodeEvidence implements Evidence {
     this.#loops.get(part)?.doubt();
   }
 
-  watch<T>(parts: readonly NodePart[], work: Promise<T>): Promise<T> {
-    const doubt = (): void => {
-      for (const part of parts) this.doubt(part);
-    };
-    const slow = this.#clock.after(SLOW_MS, doubt);
-    work.catch(doubt).finally(() => slow.cancel());
-    return work;
+  watch(part: NodePart, work: Promise<unknown>): void {
+    this.#loops.get(part)?.watch(work);
   }
 
   symptoms(): readonly Symptom[] {

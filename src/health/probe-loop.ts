@@ -8,11 +8,13 @@ export type Finding = Omit<Symptom, 'part'>;
 
 /**
  * A probe that takes longer than the current patience counts as hung. The patience is twice the
- * duration of the last successful run, within these bounds, so that a part that is always slow is
- * reported at most once.
+ * duration of the last successful run, so that a part that is always slow is reported at most once.
+ * It is at least the probe's `patienceMs`, whose default this is.
  */
-const PATIENCE_MS_MIN = 7_000;
-const PATIENCE_MS_MAX = 60_000;
+const PATIENCE_MS = 7_000;
+const PATIENCE_MS_MAX = 80_000;
+/** Watched work is slow once it has taken this share of the patience. */
+const SLOW_SHARE = 0.25;
 /**
  * When the patience has run out, the probe gets this much more time on a second timer. If the whole
  * process was paused, the first timer fires before the probe's waiting answer has been read.
@@ -33,18 +35,23 @@ export class ProbeLoop {
   readonly #onFinding: (finding: Finding | undefined) => void;
   #finding: Finding | undefined;
   #running: AbortController | undefined;
-  #timers: Timer[] = [];
+  /** Starts the next run, or aborts the pending one. */
+  #timer: Timer | undefined;
   /** The next run is thorough. */
   #isDoubted = false;
   #thoroughEndedMs = Number.NEGATIVE_INFINITY;
   #failures = 0;
-  #patienceMs = PATIENCE_MS_MIN;
+  readonly #patienceMsMin: number;
+  #patienceMs: number;
+  #overdue: Timer | undefined;
   #isStopped = false;
 
   constructor(probe: Probe, clock: Clock, onFinding: (finding: Finding | undefined) => void) {
     this.#probe = probe;
     this.#clock = clock;
     this.#onFinding = onFinding;
+    this.#patienceMsMin = probe.patienceMs ?? PATIENCE_MS;
+    this.#patienceMs = this.#patienceMsMin;
     this.#runAfter(probe.periodMs);
   }
 
@@ -55,6 +62,13 @@ export class ProbeLoop {
     this.#runAfter(Math.max(0, this.#thoroughEndedMs + PAUSE_MS - this.#clock.monotonicMs()));
   }
 
+  /** See `Evidence.watch`. */
+  watch(work: Promise<unknown>): void {
+    const slow = this.#clock.after(this.#patienceMs * SLOW_SHARE, () => this.doubt());
+    const succeeded = () => this.#running && !this.#isStopped && this.#restartPatience();
+    void work.then(succeeded, () => this.doubt()).finally(() => slow.cancel());
+  }
+
   stop(): void {
     this.#isStopped = true;
     this.#runAfter(undefined);
@@ -63,12 +77,17 @@ export class ProbeLoop {
 
   /** Cancels all timers, and plans the next run unless `delayMs` is undefined. */
   #runAfter(delayMs: number | undefined): void {
-    for (const timer of this.#timers.splice(0)) timer.cancel();
-    if (delayMs !== undefined) this.#after(delayMs, () => void this.#run());
+    this.#timer?.cancel();
+    this.#overdue?.cancel();
+    if (delayMs !== undefined) this.#timer = this.#clock.after(delayMs, () => void this.#run());
   }
 
-  #after(delayMs: number, action: () => void): void {
-    this.#timers.push(this.#clock.after(delayMs, action));
+  #restartPatience(): void {
+    const hung = { kind: 'hung', detail: `${this.#probe.what} does not end` } as const;
+    this.#overdue?.cancel();
+    this.#overdue = this.#clock.after(this.#patienceMs, () => {
+      this.#overdue = this.#clock.after(LAST_CHANCE_MS, () => this.#find(hung));
+    });
   }
 
   async #run(): Promise<void> {
@@ -78,12 +97,8 @@ export class ProbeLoop {
     const startedMs = this.#clock.monotonicMs();
     this.#running = running;
     this.#isDoubted = false;
-    this.#after(this.#patienceMs, () =>
-      this.#after(LAST_CHANCE_MS, () =>
-        this.#find({ kind: 'hung', detail: `${what} does not end` }),
-      ),
-    );
-    this.#after(ABORT_MS, () => running.abort());
+    this.#restartPatience();
+    this.#timer = this.#clock.after(ABORT_MS, () => running.abort());
     const failure = await this.#probe.run({ isThorough, signal: running.signal }).then(
       () => undefined,
       (error: unknown) => messageOf(error),
@@ -98,11 +113,11 @@ export class ProbeLoop {
 
   #succeeded(durationMs: number): void {
     this.#failures = 0;
-    this.#patienceMs = Math.min(Math.max(2 * durationMs, PATIENCE_MS_MIN), PATIENCE_MS_MAX);
+    this.#patienceMs = Math.min(Math.max(2 * durationMs, this.#patienceMsMin), PATIENCE_MS_MAX);
     this.#find(undefined);
     // A long run may have been a hang that has ended. The next run tells: if that run is quick, the
     // patience is short again for the next hang.
-    this.#isDoubted ||= this.#patienceMs > PATIENCE_MS_MIN;
+    this.#isDoubted ||= this.#patienceMs > this.#patienceMsMin;
     this.#runAfter(this.#isDoubted ? PAUSE_MS : this.#probe.periodMs);
   }
 

@@ -54,6 +54,7 @@ import { type ControlComponents, controlRoutes } from './control/control-routes.
 import { NodeHealthChecks } from './control/health.ts';
 import type { RemoteComponents } from './control/remote-routes.ts';
 import { hasQuorum, reportStatus, withWorkers } from './control/status-report.ts';
+import { startOwnProbes } from './own-probes.ts';
 import { startApi } from './serving/api-server.ts';
 import { startNodeDiagnostics, startNodeJournal } from './serving/diagnostics.ts';
 import { keepKeys } from './serving/keys.ts';
@@ -185,10 +186,15 @@ export async function startServices(
   await begin('controllers');
   signal.throwIfAborted();
   const { aggregator, customMetrics } = api;
-  const readiness = () => health.reportedReadiness();
+  const { evidence } = shared;
+  const readiness = () => {
+    // Liveness calls this every second, so a pending write of the log needs no timer of its own.
+    if (consensus.diskSilence() !== undefined) evidence.doubt('disk');
+    return health.reportedReadiness();
+  };
   const isWithheld = () => split.state().kind === 'cut-off';
   const liveness = new Liveness(
-    { mesh, store, consensus, votersFreeSpace, clock, actors, readiness, isWithheld },
+    { mesh, store, consensus, votersFreeSpace, clock, actors, readiness, evidence, isWithheld },
     config.nodeName,
   );
   stops.add('liveness', async () => liveness.stop());
@@ -261,6 +267,8 @@ async function createAgents(
     podTokens({ client: asNode, issuer: local.tokens, log });
   const cutOff = () => split.problem();
   const ruleHealth = new RuleHealth(clock);
+  const followLeader = (changed: () => void) => core.consensus.onLeader(changed);
+  if (context.simulation === undefined) startOwnProbes(context, { ruleHealth, followLeader });
   const members = membersPort({ core, client, clock, hasLeader, split, gateway }, config);
   const basics = { actors, client, clock, random, log, members, nodeName: config.nodeName };
   const created =
@@ -270,13 +278,11 @@ async function createAgents(
         ...basics,
         metrics,
         ruleHealth,
+        evidence: shared.evidence,
         site: core.site,
         images: images.loaded,
         linkLost: () => shared.links.emit('lost'),
-        routing: new Autonomy({
-          ...basics,
-          followLeader: (changed) => core.consensus.onLeader(changed),
-        }),
+        routing: new Autonomy({ ...basics, followLeader }),
         objectApi: objectApiPort({ verbs: local.ownVerbs, kinds, store: core.store }),
         pods: await openPodPorts(context, { client, tokens, vault, images, cutOff }),
         volumeDriver: volumeDriverOf(features.extensions, context),

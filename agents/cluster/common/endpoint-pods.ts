@@ -8,6 +8,7 @@ import { OWN_KEY, type WatchOf } from '../../../src/client/reconciler.ts';
 import type { Client } from '../../../src/client/types.ts';
 import { canonicalIp, type IpFamily, ofFamily } from '../../../src/lib/ip.ts';
 import type { Pod, Service, ServicePort } from '../../common/kinds.ts';
+import { isReadyButForItsNode } from '../../common/node-health.ts';
 import { addLabelIndex, candidatePods, countCandidates } from './pod-index.ts';
 import { isPodFinished, isPodReady } from './pods.ts';
 import { addPlainSelectorIndex, matchesLabels, plainSelecting } from './selector-index.ts';
@@ -42,6 +43,28 @@ export function selects(service: Service, pod: Pod): boolean {
 export function hasEndpoint(pod: Pod, includeTerminating: boolean): boolean {
   if (isPodFinished(pod) || !pod.status?.podIP) return false;
   return includeTerminating || pod.metadata.deletionTimestamp === undefined;
+}
+
+/**
+ * Tracks the endpoints of one Service whose pods are not ready only because their node is out of
+ * service. Such a pod may well work, for example from memory beside a hung disk. It serves while the
+ * Service has no ready pod, since the alternative is a certain outage.
+ */
+export class LastResort<T> {
+  readonly #endpoints: T[] = [];
+  #hasReadyPod = false;
+
+  /** Must be called for every endpoint of the Service. */
+  add(pod: Pod, endpoint: T): void {
+    if (pod.metadata.deletionTimestamp !== undefined) return;
+    this.#hasReadyPod ||= isPodReady(pod);
+    if (isReadyButForItsNode(pod)) this.#endpoints.push(endpoint);
+  }
+
+  /** The endpoints that count as ready although their pods are not. */
+  needed(): readonly T[] {
+    return this.#hasReadyPod ? [] : this.#endpoints;
+  }
 }
 
 /** The pod's IP address of a family, if it has one. */
@@ -92,6 +115,7 @@ function endpointFacts(pod: Pod): string | undefined {
     pod.status?.podIP,
     pod.status?.podIPs,
     isPodReady(pod),
+    isReadyButForItsNode(pod),
     pod.spec.nodeName,
   ]);
 }

@@ -21,6 +21,7 @@ import {
   hasEndpoint,
   hostnameOf,
   isHeadless,
+  LastResort,
   selects,
   targetPortOf,
   targetRefOf,
@@ -109,6 +110,7 @@ function* groupEndpoints(
 ): Steps<Map<IpFamily, Map<string, Group>>> {
   const { service, pods } = inputs;
   const byFamily = new Map(families.map((family) => [family, new Map<string, Group>()]));
+  const lastResort = new LastResort<Endpoint>();
   for (const pod of pods) {
     yield;
     if (!selects(service, pod)) continue;
@@ -118,9 +120,14 @@ function* groupEndpoints(
       const ports = portsOf(service, pod);
       const key = canonicalJson(ports);
       const group: Group = groups.get(key) ?? { ports, endpoints: new Map() };
-      group.endpoints.set(pod.metadata.uid ?? '', endpointOf(inputs, pod, ip));
+      const endpoint = endpointOf(inputs, pod, ip);
+      group.endpoints.set(pod.metadata.uid ?? '', endpoint);
+      lastResort.add(pod, endpoint);
       groups.set(key, group);
     }
+  }
+  for (const endpoint of lastResort.needed()) {
+    endpoint.conditions = { ...endpoint.conditions, ready: true, serving: true };
   }
   for (const groups of byFamily.values()) {
     if (groups.size === 0) groups.set('[]', { ports: [], endpoints: new Map() });

@@ -16,6 +16,7 @@ import {
   hasEndpoint,
   hostnameOf,
   isHeadless,
+  LastResort,
   selects,
   targetPortOf,
   targetRefOf,
@@ -87,6 +88,7 @@ function* decideSubsets(service: Service, pods: Iterable<Pod>): Steps<EndpointSu
   // Pods with the same port numbers share a subset: a named port may have different numbers in
   // different pods.
   const groups = new Map<string, { ports: EndpointPort[]; members: Member[] }>();
+  const lastResort = new LastResort<{ ready: boolean }>();
   for (const pod of pods) {
     yield;
     const ip = addressOf(pod, family);
@@ -95,12 +97,12 @@ function* decideSubsets(service: Service, pods: Iterable<Pod>): Steps<EndpointSu
     if (ports === undefined) continue;
     const key = canonicalJson(ports);
     const group = groups.get(key) ?? { ports, members: [] };
-    group.members.push({
-      address: addressFor(service, pod, ip),
-      ready: publishAll || isPodReady(pod),
-    });
+    const member = { address: addressFor(service, pod, ip), ready: publishAll || isPodReady(pod) };
+    group.members.push(member);
+    lastResort.add(pod, member);
     groups.set(key, group);
   }
+  for (const member of lastResort.needed()) member.ready = true;
   return [...groups].sort(([a], [b]) => (a < b ? -1 : 1)).map(([, group]) => subsetOf(group));
 }
 

@@ -4,6 +4,7 @@ import { isoSeconds } from '../../../src/lib/iso-seconds.ts';
 import { findCondition } from '../../../src/resources/common/conditions.ts';
 import { isHostUp, SKEIN_DOWN_MESSAGE, STOPPED_AT_ANNOTATION } from '../../common/host-state.ts';
 import type { Node, NodeCondition, Pod, Taint } from '../../common/kinds.ts';
+import { CUT_OFF_REASON, IMPAIRED, IMPAIRED_REASONS } from '../../common/node-health.ts';
 import { UPGRADING_ANNOTATION } from '../../common/node-maintenance.ts';
 import {
   TAINT_NOT_READY,
@@ -13,6 +14,7 @@ import {
   toleratedSeconds,
 } from '../../common/taints.ts';
 import { deadlineStartMs } from '../../common/times.ts';
+import { type Health, isAtLeast } from './judge.ts';
 import type { LossCause, ReportedReadiness } from './protocol.ts';
 
 export type NodeView = {
@@ -25,8 +27,13 @@ export type NodeView = {
   readonly reported: ReportedReadiness | undefined;
   /** Why the node is silent. Default: not known. */
   readonly cause?: LossCause | undefined;
+  /** The judge's verdict. Default: there is none yet, and the condition `Impaired` stays. */
+  readonly health?: Health | undefined;
 };
 
+type News = { readonly status: string; readonly reason: string; readonly message: string };
+
+const NOT_IMPAIRED: News = { status: 'False', reason: 'Working', message: 'the node works' };
 /** Enough for a restart or an upgrade of Skein on a slow machine. */
 const RESTART_GRACE_MS = 30_000;
 /**
@@ -41,7 +48,7 @@ const UNKNOWN_MESSAGE = 'The node stopped posting node status.';
  * Conditions that become Unknown for a lost node, and their values after the return until the
  * node reports others.
  */
-const HEALTHY: Readonly<Record<string, { status: string; reason: string; message: string }>> = {
+const HEALTHY: Readonly<Record<string, News>> = {
   Ready: { status: 'True', reason: 'KubeletReady', message: 'kubelet is posting ready status' },
   MemoryPressure: {
     status: 'False',
@@ -88,10 +95,16 @@ export function decideConditions(
     const never: NodeCondition = { type: 'Ready', status: 'Unknown' };
     next.push(changed(never, unknown(UNKNOWN_MESSAGE), nowMs));
   }
+  if (view.health?.cause !== undefined && !present.some(({ type }) => type === IMPAIRED)) {
+    next.push(changed({ type: IMPAIRED, status: 'False' }, impairment(view.health), nowMs));
+  }
   return next.some((condition, index) => condition !== present[index]) ? next : undefined;
 }
 
 function nextCondition(condition: NodeCondition, view: NodeView, nowMs: number): NodeCondition {
+  if (condition.type === IMPAIRED) {
+    return view.health ? changedTo(condition, impairment(view.health), nowMs) : condition;
+  }
   const healthy = HEALTHY[condition.type];
   if (!healthy) return condition;
   if (view.silent) {
@@ -102,6 +115,8 @@ function nextCondition(condition: NodeCondition, view: NodeView, nowMs: number):
     const news = { ...unknown(stillUp ? SKEIN_DOWN_MESSAGE : UNKNOWN_MESSAGE), ...cause };
     return condition.message === news.message ? condition : changed(condition, news, nowMs);
   }
+  const outOfService = condition.type === 'Ready' && outOfServiceBy(view);
+  if (outOfService) return changedTo(condition, outOfService, nowMs);
   // The grace period after an election is no sign of life: only a report of the node counts.
   if (!view.speaking) return condition;
   if (condition.type === 'Ready') {
@@ -115,15 +130,39 @@ function nextCondition(condition: NodeCondition, view: NodeView, nowMs: number):
   return condition.status === 'Unknown' ? changed(condition, healthy, nowMs) : condition;
 }
 
+/** The condition `Impaired` for a verdict. */
+function impairment({ cause, probation }: Health): News {
+  if (cause === undefined) return NOT_IMPAIRED;
+  const proof = probation && `the node returns after ${probation.lastsMs / 1000} s without it`;
+  const message = proof ? `a fault has come and gone (${cause.detail}), so ${proof}` : cause.detail;
+  return { status: 'True', reason: IMPAIRED_REASONS[cause.part], message };
+}
+
+/**
+ * The Ready condition of a node that the judge has taken out of service, unless the node itself
+ * reports that it is not ready. A node that is cut off cannot confirm that a pod has ended, so it is
+ * Unknown like a lost node.
+ */
+function outOfServiceBy({ health, speaking, reported }: NodeView): News | undefined {
+  if (health?.step !== 'out') return undefined;
+  const { reason, message } = impairment(health);
+  if (health.cause?.isCutOff) return { status: 'Unknown', reason: CUT_OFF_REASON, message };
+  return speaking && reported?.status !== 'False'
+    ? { status: 'False', reason, message }
+    : undefined;
+}
+
+/** As `changed`, but returns `condition` itself if `news` is no change. */
+function changedTo(condition: NodeCondition, news: News, nowMs: number): NodeCondition {
+  const isSame = condition.status === news.status && condition.message === news.message;
+  return isSame ? condition : changed(condition, news, nowMs);
+}
+
 function unknown(message: string) {
   return { status: 'Unknown', reason: UNKNOWN_REASON, message };
 }
 
-function changed(
-  condition: NodeCondition,
-  news: { readonly status: string; readonly reason: string; readonly message: string },
-  nowMs: number,
-): NodeCondition {
+function changed(condition: NodeCondition, news: News, nowMs: number): NodeCondition {
   const { lastTransitionTime } = condition;
   const since = condition.status === news.status ? lastTransitionTime : undefined;
   return { ...condition, ...news, lastTransitionTime: since ?? isoSeconds(nowMs) };
@@ -131,15 +170,20 @@ function changed(
 
 /**
  * The taints that follow from `conditions`, or undefined if the node has exactly these. A node that
- * is not ready has a NoExecute taint only if it `mayEvict` (eviction-limiter.ts).
+ * is not ready has a NoExecute taint only if it `mayEvict` (eviction-limiter.ts). `health` is the
+ * judge's verdict; default: healthy.
  */
 export function decideTaints(
   node: Node,
   conditions: readonly NodeCondition[],
-  { nowMs, mayEvict }: { readonly nowMs: number; readonly mayEvict: boolean },
+  {
+    nowMs,
+    mayEvict,
+    health,
+  }: Pick<NodeView, 'health'> & { readonly nowMs: number; readonly mayEvict: boolean },
 ): Taint[] | undefined {
   const present = node.spec.taints ?? [];
-  const wanted = wantedTaints(node, conditions).filter(
+  const wanted = wantedTaints(node, conditions, health).filter(
     ({ effect }) => mayEvict || effect !== 'NoExecute',
   );
   const kept = present
@@ -166,12 +210,20 @@ function timed(taint: Taint, nowMs: number): Taint {
   return { ...taint, timeAdded: isoSeconds(nowMs) };
 }
 
-function wantedTaints(node: Node, conditions: readonly NodeCondition[]): Taint[] {
+function wantedTaints(
+  node: Node,
+  conditions: readonly NodeCondition[],
+  health: Health | undefined,
+): Taint[] {
   const taints: Taint[] = [];
   const ready = conditions.find(({ type }) => type === 'Ready')?.status ?? 'False';
   if (ready !== 'True') {
     const key = ready === 'Unknown' ? TAINT_UNREACHABLE : TAINT_NOT_READY;
     taints.push({ key, effect: 'NoSchedule' }, { key, effect: 'NoExecute' });
+  } else if (isAtLeast(health?.step ?? 'healthy', 'closed')) {
+    // A taint of our own would stay for ever under a leader of an older release. That leader removes
+    // this one from a Ready node.
+    taints.push({ key: TAINT_NOT_READY, effect: 'NoSchedule' });
   }
   for (const { type, status } of conditions) {
     const key = CONDITION_TAINTS[type];

@@ -1,7 +1,7 @@
 /**
- * Marks the pods of a node whose host is down as not ready, whatever they last reported, so that
- * Services stop sending to them. It has a queue of its own: the pods of a lost zone take minutes, and
- * the conditions and taints of its nodes must not wait for them.
+ * Marks the pods of a node that is down or out of service as not ready, whatever they last reported,
+ * so that Services stop sending to them. It has a queue of its own: the pods of a lost zone take
+ * minutes, and the conditions and taints of its nodes must not wait for them.
  */
 
 import { isConflict, isNotFound } from '../../../src/client/errors.ts';
@@ -11,6 +11,11 @@ import { isoSeconds } from '../../../src/lib/iso-seconds.ts';
 import { findCondition } from '../../../src/resources/common/conditions.ts';
 import { isHostUp } from '../../common/host-state.ts';
 import type { Pod } from '../../common/kinds.ts';
+import {
+  isOutOfService,
+  isReadyButForItsNode,
+  POD_ON_IMPAIRED_NODE,
+} from '../../common/node-health.ts';
 import type { ControllerContext } from '../common/controller.ts';
 import { podsOn } from '../common/pod-index.ts';
 import { isPodReady } from '../common/pods.ts';
@@ -35,8 +40,12 @@ export function markLostPods(context: ControllerContext): Reconciler {
     ],
     async reconcile(node) {
       const pods = isDown(node) ? podsOn(client.informer('Pod'), node) : [];
-      const ready = await runInSharedBudget(context, collect(pods, isPodReady));
-      if (isDown(node)) await Promise.all(ready.map((pod) => markNotReady(context, pod, node)));
+      const mayWork = isOutOfService(client.informer('Node').get({ name: node }));
+      const isUnmarked = (pod: Pod) => isPodReady(pod) || (!mayWork && isReadyButForItsNode(pod));
+      const unmarked = await runInSharedBudget(context, collect(pods, isUnmarked));
+      const reason = mayWork ? POD_ON_IMPAIRED_NODE : 'NodeNotReady';
+      if (isDown(node))
+        await Promise.all(unmarked.map((pod) => markNotReady(context, pod, reason)));
       return { kind: 'done' };
     },
   });
@@ -45,7 +54,7 @@ export function markLostPods(context: ControllerContext): Reconciler {
 async function markNotReady(
   { client, clock, events }: ControllerContext,
   pod: Pod,
-  node: string,
+  reason: string,
 ): Promise<void> {
   const { namespace = '', name, uid, resourceVersion } = pod.metadata;
   const condition = {
@@ -53,8 +62,8 @@ async function markNotReady(
     type: 'Ready',
     status: 'False',
     lastTransitionTime: isoSeconds(clock.nowMs()),
-    reason: 'NodeNotReady',
-    message: `Node ${node} is not ready`,
+    reason,
+    message: `Node ${pod.spec.nodeName} is not ready`,
   };
   const body = { metadata: { uid, resourceVersion }, status: { conditions: [condition] } };
   try {

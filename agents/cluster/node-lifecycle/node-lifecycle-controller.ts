@@ -7,36 +7,26 @@
 import type { Behaviour, LeadershipScope } from '../../../src/actors/types.ts';
 import { OWN_KEY, type Reconciler, runReconciler } from '../../../src/client/reconciler.ts';
 import type { ReconcileResult } from '../../../src/client/types.ts';
-import { journalSubject } from '../../../src/contracts/journal.ts';
-import { collect, runInSharedBudget } from '../../../src/lib/event-loop/time-budget.ts';
 import { unreachable } from '../../../src/lib/invariant.ts';
 import { findCondition } from '../../../src/resources/common/conditions.ts';
-import { leasePatch } from '../../../src/resources/core/pod/fencing-lease.ts';
 import { isHostUp, isNodeReady } from '../../common/host-state.ts';
-import type { Node, NodeCondition, Pod, Taint } from '../../common/kinds.ts';
-import { TAINT_OUT_OF_SERVICE, TAINT_UNREACHABLE } from '../../common/taints.ts';
-import { deleteIfPresent, sameStatus } from '../../common/writes.ts';
-import { inBatches } from '../common/batches.ts';
+import type { Node, NodeCondition, Taint } from '../../common/kinds.ts';
+import { impairmentOf } from '../../common/node-health.ts';
+import { sameStatus } from '../../common/writes.ts';
 import {
   actorController,
   type ControllerContext,
   type ControllerDeps,
   openContext,
 } from '../common/controller.ts';
-import { addNodeIndex, allPodsOn } from '../common/pod-index.ts';
-import { mustEndFirst } from '../common/single-writer.ts';
-import {
-  decideConditions,
-  decideEviction,
-  decideTaints,
-  type NodeView,
-  restartGraceLeftMs,
-} from './decide-node-lifecycle.ts';
+import { addNodeIndex } from '../common/pod-index.ts';
+import { decideConditions, decideTaints, type NodeView } from './decide-node-lifecycle.ts';
 import { EvictionLimiter, type EvictionPermit } from './eviction-limiter.ts';
+import { Evictions } from './evictions.ts';
+import { HealthRecords } from './health-records.ts';
 import { HostProbes, type ProbeHost } from './host-probes.ts';
 import { markLostPods } from './lost-pods.ts';
 import type { NodeHeartbeat, NodeLifecycleMessage } from './protocol.ts';
-import { type FencingStep, Revocations } from './revocations.ts';
 import { HeartbeatTracker, type TrackerOptions, type Verdict } from './tracker.ts';
 
 export type NodeLifecycleOptions = TrackerOptions & {
@@ -48,14 +38,6 @@ export type NodeLifecycleOptions = TrackerOptions & {
   readonly probeHost?: ProbeHost;
 };
 
-const NOT_TOLERATED = {
-  reason: 'DeletionByTaintManager',
-  message: 'Taint manager: deleting due to NoExecute taint',
-} as const;
-const FENCED = {
-  reason: 'DeletionByTaintManager',
-  message: 'Fencing: the lease has expired',
-} as const;
 const NAME = 'node-lifecycle';
 /** Maximum of queued heartbeats; one per node suffices, since a newer one replaces an older one. */
 const MAILBOX_MAX = 4096;
@@ -142,11 +124,11 @@ class NodeLifecycle {
   readonly #wake: () => void;
   readonly #context: ControllerContext;
   readonly #tracker: HeartbeatTracker;
-  readonly #defaultTolerationSeconds: number;
+  readonly #health: HealthRecords;
   readonly #reconciler: Reconciler;
   readonly #verdicts = new Map<string, Verdict | 'refused' | 'silent, but its host answers'>();
   readonly #probes: HostProbes;
-  readonly #revocations = new Revocations();
+  readonly #evictions: Evictions;
   readonly #limiter = new EvictionLimiter();
   /** The last permit of each node that is not ready. */
   readonly #permits = new Map<string, EvictionPermit['kind']>();
@@ -165,8 +147,13 @@ class NodeLifecycle {
     this.#wake = wake;
     this.dispose = dispose;
     this.#tracker = new HeartbeatTracker(context.clock.monotonicMs(), options);
+    this.#health = new HealthRecords(this.#tracker);
     this.#probes = new HostProbes(options.probeHost ?? (async () => false), context.clock);
-    this.#defaultTolerationSeconds = options.defaultTolerationSeconds ?? 300;
+    this.#evictions = new Evictions(
+      context,
+      this.#tracker,
+      options.defaultTolerationSeconds ?? 300,
+    );
     addNodeIndex(context.client.informer('Pod'));
     this.#reconciler = runReconciler({
       ...context,
@@ -192,8 +179,10 @@ class NodeLifecycle {
   }
 
   recordHeartbeat(heartbeat: NodeHeartbeat): void {
+    const before = this.#tracker.reported(heartbeat.node);
     this.#tracker.recordHeartbeat(heartbeat, this.#context.clock.monotonicMs());
     this.#probes.forget(heartbeat.node);
+    if (heartbeat.ready?.message !== before?.message) this.#judge();
     // The return of a node is handled at once, not at the next tick.
     if (this.#verdicts.get(heartbeat.node) !== 'heard') this.#evaluate(heartbeat.node);
     else if (this.#saysNews(heartbeat.node)) this.#reconciler.add(heartbeat.node);
@@ -201,10 +190,11 @@ class NodeLifecycle {
 
   lookAround(): void {
     const { client, clock } = this.#context;
+    this.#judge();
     this.#asHeard = this.#permits.size === 0 ? undefined : this.#nodesAsHeard();
     const affected = this.#asHeard === undefined ? [] : this.#limiter.affected(this.#asHeard);
     for (const { metadata } of affected) this.#reconciler.add(metadata.name);
-    this.isAtRest = this.#permits.size === 0;
+    this.isAtRest = this.#permits.size === 0 && this.#health.isSettled;
     for (const node of client.informer('Node').list()) {
       const { name } = node.metadata;
       if (this.#tracker.isPresent(name)) {
@@ -215,6 +205,15 @@ class NodeLifecycle {
         this.#probes.maybeProbe(name);
       }
       this.#evaluate(name);
+    }
+  }
+
+  #judge(): void {
+    const { client, clock, logger } = this.#context;
+    for (const node of this.#health.update(client.informer('Node').list(), clock.monotonicMs())) {
+      const { step, cause } = this.#health.of(node) ?? {};
+      logger.info({ node, step, cause: cause?.detail }, 'the health of the node has changed');
+      this.#reconciler.add(node);
     }
   }
 
@@ -234,6 +233,8 @@ class NodeLifecycle {
     const present = findCondition(node, 'Ready');
     if (present === undefined) return false;
     const { status = 'True', message } = this.#tracker.reported(name) ?? {};
+    if (status === 'True' && this.#health.of(name)?.step === 'out')
+      return present.status === 'True';
     return present.status !== status || (message !== undefined && present.message !== message);
   }
 
@@ -244,7 +245,7 @@ class NodeLifecycle {
       this.#tracker.forget(name);
       this.#probes.forget(name);
       this.#verdicts.delete(name);
-      this.#revocations.forget(name);
+      this.#evictions.forget(name);
       this.#permits.delete(name);
       return { kind: 'done' };
     }
@@ -255,7 +256,7 @@ class NodeLifecycle {
     const taints = await this.#writeTaints(node, conditions, permit?.kind === 'granted');
     if (taints === 'outdated') return { kind: 'again', afterMs: 0 };
     const tainted = { ...current, spec: { ...node.spec, taints: [...taints] } };
-    const evictInMs = await this.#evict(tainted, permit?.kind !== 'no-node-ready');
+    const evictInMs = await this.#evictions.evict(tainted, permit?.kind !== 'no-node-ready');
     const afterMs = Math.min(evictInMs, this.#askAgainMs(node, permit));
     return afterMs === Infinity ? { kind: 'done' } : { kind: 'again', afterMs };
   }
@@ -319,6 +320,7 @@ class NodeLifecycle {
       speaking: this.#tracker.isSpeaking(node, nowMs),
       reported: this.#tracker.reported(node),
       cause: this.#tracker.lossCause(node),
+      health: this.#health.of(node),
     };
   }
 
@@ -330,9 +332,14 @@ class NodeLifecycle {
     const body = { metadata: { uid }, status: { conditions } };
     const patch = { type: 'strategic' as const, body };
     await client.patch('Node', { name }, patch, { subresource: 'status' });
-    const ready = conditions.find(({ type }) => type === 'Ready');
-    const reason = ready?.status === 'True' ? 'NodeReady' : 'NodeNotReady';
     const subject = { apiVersion: 'v1', kind: 'Node', metadata: node.metadata };
+    const impaired = impairmentOf({ status: { conditions } });
+    if (impaired !== undefined && impaired.reason !== impairmentOf(node)?.reason) {
+      events.event(subject, 'Warning', 'NodeImpaired', `Node ${name}: ${impaired.message}`);
+    }
+    const ready = conditions.find(({ type }) => type === 'Ready');
+    if (ready === findCondition(node, 'Ready')) return conditions;
+    const reason = ready?.status === 'True' ? 'NodeReady' : 'NodeNotReady';
     events.event(subject, 'Normal', reason, `Node ${name} status is now: ${reason}`);
     logger.info({ node: name, ready: ready?.status }, `node status is now ${reason}`);
     return conditions;
@@ -346,7 +353,8 @@ class NodeLifecycle {
   ): Promise<readonly Taint[] | 'outdated'> {
     const { client, clock } = this.#context;
     const { name } = node.metadata;
-    const taints = decideTaints(node, conditions, { nowMs: clock.nowMs(), mayEvict });
+    const health = this.#health.of(name);
+    const taints = decideTaints(node, conditions, { nowMs: clock.nowMs(), mayEvict, health });
     if (!taints) return node.spec.taints ?? [];
     // The decision must use the newest version: the status write above has just changed it.
     const latest = client.informer('Node').get({ name }) ?? node;
@@ -355,92 +363,5 @@ class NodeLifecycle {
     const body = { metadata: { resourceVersion }, spec: { taints } };
     await client.patch('Node', { name }, { type: 'merge', body });
     return taints;
-  }
-
-  /** Evicts the pods that are due. Resolves to the milliseconds until the next is, or Infinity. */
-  async #evict(node: Node, mayFence: boolean): Promise<number> {
-    const { client, clock } = this.#context;
-    const { taints = [] } = node.spec;
-    if (taints.length === 0) return Infinity;
-    const isEvicting = taints.some(
-      ({ key, effect }) =>
-        effect === 'NoExecute' || key === TAINT_UNREACHABLE || key === TAINT_OUT_OF_SERVICE,
-    );
-    const bound = isEvicting ? allPodsOn(client.informer('Pod'), node.metadata.name) : [];
-    const pods = await runInSharedBudget(this.#context, collect(bound));
-    const fencing = this.#revocations.decide(node, mayFence ? pods : [], clock.monotonicMs());
-    // Nothing is evicted during the grace period after an election. The node may still be
-    // connecting to the new leader, and after a power cut of the whole site the other nodes' Ready
-    // conditions are out of date.
-    const graceMs = this.#tracker.graceLeftMs(clock.monotonicMs());
-    const claims = client.informer('PersistentVolumeClaim');
-    const defaultTolerationSeconds = this.#defaultTolerationSeconds;
-    const nowMs = clock.nowMs();
-    const times = {
-      defaultTolerationSeconds,
-      nowMs,
-      restartGraceMs: restartGraceLeftMs(node, nowMs),
-    };
-    let nextMs = Infinity;
-    const leaving: (() => Promise<void>)[] = [];
-    for (const pod of pods) {
-      const step = fencing.get(pod);
-      if (step !== undefined) {
-        if (step.kind === 'wait') nextMs = Math.min(nextMs, step.inMs);
-        else leaving.push(() => this.#fence(pod, step));
-        continue;
-      }
-      const mustEnd = mustEndFirst(pod, (namespace, name) => claims.get({ namespace, name }));
-      const eviction = decideEviction(pod, taints, { ...times, mustEnd });
-      if (eviction.kind === 'stays') continue;
-      const inMs = Math.max(eviction.inMs, graceMs);
-      if (inMs === 0) leaving.push(() => this.#remove(pod, eviction.force));
-      else nextMs = Math.min(nextMs, inMs);
-    }
-    // A pod that cannot be deleted must not prevent the eviction of the others.
-    const errors: unknown[] = [];
-    await inBatches(leaving, (leave) => leave().catch((error: unknown) => errors.push(error)));
-    if (errors.length > 0) throw errors[0];
-    return nextMs;
-  }
-
-  /** Both writes conflict if the pod has changed: its node may have armed the lease again. */
-  async #fence(pod: Pod, step: Exclude<FencingStep, { kind: 'wait' }>): Promise<void> {
-    const { client, clock, events } = this.#context;
-    const { namespace = '', name, resourceVersion = '' } = pod.metadata;
-    if (step.kind === 'revoke') {
-      const patch = leasePatch(pod, { ...step.lease, state: 'Revoked' }, clock.nowMs());
-      await client.patch('Pod', { namespace, name }, patch, { subresource: 'status' });
-      return;
-    }
-    const options = {
-      gracePeriodSeconds: 0,
-      preconditions: { resourceVersion },
-      disruption: FENCED,
-    };
-    if (!(await deleteIfPresent(client, 'Pod', pod, options))) return;
-    const text = `Deleted Pod ${namespace}/${name}: its fencing lease on node ${pod.spec.nodeName} has expired`;
-    const subject = { apiVersion: 'v1', kind: 'Pod', metadata: pod.metadata };
-    events.event(subject, 'Warning', 'FencingLeaseExpired', text);
-    this.#recordEviction(pod, 'its fencing lease has expired');
-  }
-
-  async #remove(pod: Pod, force: boolean): Promise<void> {
-    const { client, events } = this.#context;
-    const { namespace = '', name } = pod.metadata;
-    const options = { disruption: NOT_TOLERATED, ...(force && { gracePeriodSeconds: 0 }) };
-    if (!(await deleteIfPresent(client, 'Pod', pod, options))) return;
-    const text = `Marking for deletion Pod ${namespace}/${name}`;
-    const subject = { apiVersion: 'v1', kind: 'Pod', metadata: pod.metadata };
-    events.event(subject, 'Normal', 'TaintManagerEviction', text);
-    this.#recordEviction(pod, 'it does not tolerate a NoExecute taint of the node any longer');
-  }
-
-  #recordEviction({ metadata, spec }: Pod, reason: string): void {
-    this.#context.journal?.record({
-      topic: 'eviction',
-      subject: journalSubject('v1', 'Pod', metadata),
-      text: `${metadata.name} was evicted from ${spec.nodeName}: ${reason}`,
-    });
   }
 }

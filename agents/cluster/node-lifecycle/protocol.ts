@@ -1,5 +1,7 @@
 /** What the node-lifecycle actor learns of nodes: their presence, or their heartbeats. */
 
+import type { Symptom } from '../../../src/contracts/node-health.ts';
+
 /** Interval of heartbeats. */
 export const HEARTBEAT_MS = 500;
 /** A peer is in `peersHeard` if it sent anything within this time before the heartbeat. */
@@ -15,8 +17,14 @@ export type ReportedReadiness = {
 /** The leader's verdict on a node; see src/membership/liveness/README.md. */
 export type Presence =
   /** `ready` becomes the Node's Ready condition. Undefined: ready. */
-  | { readonly kind: 'present'; readonly ready: ReportedReadiness | undefined }
-  | { readonly kind: 'suspect' }
+  | {
+      readonly kind: 'present';
+      readonly ready: ReportedReadiness | undefined;
+      /** Default: none. */
+      readonly symptoms?: readonly Symptom[];
+    }
+  /** `isCutOff`: the node's last sign of life came through another node. */
+  | { readonly kind: 'suspect'; readonly isCutOff?: true }
   | { readonly kind: 'lost'; readonly cause?: LossCause };
 
 /** Why the cluster refuses a node, for its conditions. */

@@ -5,6 +5,7 @@
  * After an election, nodes get time to find the new leader. Takes monotonic time as an input.
  */
 
+import type { Symptom } from '../../../src/contracts/node-health.ts';
 import {
   HEARTBEAT_MS,
   type LossCause,
@@ -28,7 +29,9 @@ export type TrackerOptions = {
 export type Verdict = 'heard' | 'silent';
 
 type Heard = {
+  /** When the last heartbeat arrived, and when the last one arrived that was not overtaken. */
   readonly atMs: number;
+  readonly newestAtMs: number;
   readonly sentAtMonotonic: number;
   readonly peersHeard: ReadonlySet<string>;
   readonly load: number;
@@ -49,19 +52,20 @@ export class HeartbeatTracker {
     this.#graceMs = options.graceMs ?? 2500;
   }
 
-  /** Records a heartbeat; an outdated one only counts as a sign of life. */
+  /** Records a heartbeat, unless a newer one has overtaken it. */
   recordHeartbeat(heartbeat: NodeHeartbeat, nowMs: number): void {
     const { node, sentAtMonotonic, peersHeard, load, ready } = heartbeat;
     const known = this.#heard.get(node);
     const overtaken = known !== undefined && sentAtMonotonic < known.sentAtMonotonic;
-    // A restarted node's monotonic clock starts from a lower value, so its heartbeats look
-    // outdated. They must not be ignored for long.
-    if (overtaken && nowMs - known.atMs < this.#silenceMs) {
+    // A restarted node's monotonic clock starts from a lower value, so all its heartbeats look
+    // overtaken. They are ignored only for as long as a real one could be late.
+    if (overtaken && nowMs - known.newestAtMs < this.#silenceMs) {
       this.#heard.set(node, { ...known, atMs: nowMs });
       return;
     }
     this.#heard.set(node, {
       atMs: nowMs,
+      newestAtMs: nowMs,
       sentAtMonotonic,
       peersHeard: new Set(peersHeard),
       load,
@@ -113,6 +117,18 @@ export class HeartbeatTracker {
   reported(node: string): ReportedReadiness | undefined {
     const presence = this.#liveness?.presenceOf(node);
     return presence?.kind === 'present' ? presence.ready : this.#heard.get(node)?.ready;
+  }
+
+  /** The symptoms in the node's report. Heartbeats carry none. */
+  symptoms(node: string): readonly Symptom[] {
+    const presence = this.#liveness?.presenceOf(node);
+    return (presence?.kind === 'present' && presence.symptoms) || [];
+  }
+
+  /** True if other nodes reach `node`, but the leader does not. */
+  isCutOff(node: string): boolean {
+    const presence = this.#liveness?.presenceOf(node);
+    return presence?.kind === 'suspect' && presence.isCutOff === true;
   }
 
   /** Why `node` is lost, if more is known than its silence. */

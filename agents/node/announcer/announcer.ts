@@ -7,6 +7,7 @@ import { messageOf } from '../../../src/lib/errors.ts';
 import { familyOf } from '../../../src/lib/ip.ts';
 import type { Node, Service } from '../../../src/resources/generated/kinds.ts';
 import { listPools, POOL_KIND } from '../../common/address-pools.ts';
+import { isNodeReady } from '../../common/host-state.ts';
 import {
   addBalancerIndexes,
   BALANCER_TEXTS,
@@ -17,10 +18,13 @@ import {
   serviceKeysOf,
   slicesOf,
 } from '../../common/load-balancers.ts';
+import { isOutOfService } from '../../common/node-health.ts';
+import { isWorker } from '../../common/node-role.ts';
 import type { ApiAddress, Members } from '../common/members.ts';
 import type { NodeAgentContext } from '../common/node-agent.ts';
 import { waitForReplica } from '../common/replica.ts';
 import { type SyncQueue, syncQueue } from '../common/sync-queue.ts';
+import { followOwnVerdict, type VerdictSources } from './own-verdict.ts';
 import { type Announcement, announcementsOf, apiAnnouncement, penaltyOf } from './plan.ts';
 import type { VirtualRouters } from './virtual-routers.ts';
 
@@ -45,6 +49,8 @@ type AnnouncerDeps = NodeAgentContext &
   AnnouncerPorts & {
     readonly members: Pick<Members, 'followApiAddress' | 'split'>;
     readonly isWithdrawn: () => boolean;
+    /** Default: only the informer's Node tells whether this node is out of service. */
+    readonly verdicts?: VerdictSources | undefined;
   };
 
 const PORTS = 'ports';
@@ -68,6 +74,7 @@ export class Announcer {
   readonly #deps: AnnouncerDeps;
   readonly #settings: AnnouncerSettings;
   readonly #addresses: SyncQueue;
+  readonly #isToldOut: () => boolean;
   /**
    * Where the informers' data comes from. `stored` means that they have not synced in time, and
    * show the node's local copy of the objects, whose age is unknown.
@@ -84,6 +91,8 @@ export class Announcer {
     this.#settings = settings;
     addBalancerIndexes(deps.client);
     this.#addresses = syncQueue(deps, { name: 'announcer-addresses', run: () => this.#announce() });
+    const changed = () => this.#addresses.request();
+    this.#isToldOut = deps.verdicts ? followOwnVerdict(deps, deps.verdicts, changed) : () => false;
     deps.reconcile({
       name: 'announcer',
       watches: [
@@ -96,8 +105,7 @@ export class Announcer {
       ],
       reconcile: () => this.#reportPorts(),
     });
-    for (const end of watchAddresses(deps.client, deps.nodeName, () => this.#addresses.request()))
-      deps.defer(end);
+    for (const end of watchAddresses(deps.client, deps.nodeName, changed)) deps.defer(end);
     deps.background(this.#awaitInformers());
     deps.defer(() => this.#track(undefined));
     deps.defer(
@@ -108,7 +116,7 @@ export class Announcer {
     );
     const unfollow = deps.members.split?.follow({
       addresses: () => deps.routers.candidacies(),
-      changed: () => this.#addresses.request(),
+      changed,
     });
     if (unfollow) deps.defer(unfollow);
   }
@@ -154,8 +162,10 @@ export class Announcer {
     const split = this.#deps.members.split?.state();
     const ofLeader = new Set(split?.kind === 'cut-off' ? split.addresses : []);
     const isOurs = ({ address }: Announcement) => !ofLeader.has(address);
-    this.#track(this.#api && isOurs(this.#api) ? this.#api.address : undefined);
     const node = this.#node();
+    const isOut = this.#isToldOut() || isOutOfService(node);
+    const api = isOut && this.#hasReadyReplica() ? undefined : this.#api;
+    this.#track(api && isOurs(api) ? api.address : undefined);
     if (this.#source === 'none' || node === undefined) {
       // A node that is cut off from the leader cannot wait for its informers. It releases the
       // leader's addresses now, using the routers that the last sync recorded.
@@ -164,16 +174,17 @@ export class Announcer {
       return DONE;
     }
     const isSynced = this.#source === 'synced';
-    const [services, api] = [this.#services(), this.#api && isSynced ? [this.#api] : []];
+    const [services, ofApi] = [this.#services(), api && isSynced ? [api] : []];
     const view = {
       node,
       // Ignore other nodes if the data may be outdated: a node that looks like a better owner of an
       // address may be powered off now.
       nodes: isSynced ? client.informer('Node').list() : [],
+      isOutOfService: isOut,
       pools: listPools(client),
       slicesOf: (service: Service) => slicesOf(client, service),
     };
-    const ours = [...announcementsOf(services, view), ...api].filter(isOurs);
+    const ours = [...announcementsOf(services, view), ...ofApi].filter(isOurs);
     // While this node was off, an address may have left its pool and gone to any other machine.
     const taken = isSynced
       ? []
@@ -183,7 +194,7 @@ export class Announcer {
     await this.#syncRouters(free.map((one) => ({ ...one, ...contested })));
     if (!isSynced && ours.length > 0)
       return { kind: 'again', afterMs: backoffMs(0, PROBE_PAUSE, this.#deps.random) };
-    return services.length + api.length > 0 ? RESYNC : DONE;
+    return services.length + ofApi.length > 0 ? RESYNC : DONE;
   }
 
   async #syncRouters(announcements: readonly Announcement[]): Promise<void> {
@@ -216,6 +227,13 @@ export class Announcer {
     this.#tracked = address ? { address, stop: this.#deps.trackApi(address) } : undefined;
   }
 
+  /** True if another node could serve the API's address. */
+  #hasReadyReplica(): boolean {
+    const { client, nodeName } = this.#deps;
+    const isOther = (node: Node) => node.metadata.name !== nodeName && !isWorker(node);
+    return client.informer('Node').list().filter(isOther).some(isNodeReady);
+  }
+
   #services(): readonly Service[] {
     return this.#settings.enabled ? managedServices(this.#deps.client) : [];
   }
@@ -233,7 +251,7 @@ export class Announcer {
 function watchAddresses(client: Client, nodeName: string, changed: () => void): (() => void)[] {
   const hasPenalty = (): boolean => {
     const own = client.informer('Node').get({ name: nodeName });
-    return own !== undefined && penaltyOf(own) > 0;
+    return own !== undefined && (penaltyOf(own) > 0 || isOutOfService(own));
   };
   const followsEndpoints = (key: string): boolean => {
     const service = client.informer('Service').get(parseKey(key));

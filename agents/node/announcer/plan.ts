@@ -36,6 +36,8 @@ export type PlanView = {
    * All nodes. This node leaves an address to any node that may own it and has a lower `penaltyOf`.
    */
   readonly nodes: readonly Node[];
+  /** True if this node is out of service, which an outdated `node` does not show. Default false. */
+  readonly isOutOfService?: boolean;
   readonly pools: readonly AddressPool[];
   slicesOf(service: Service): readonly EndpointSlice[];
 };
@@ -49,11 +51,15 @@ const PLAIN_NAME = /^[\w.-]+$/;
 /** The Services' addresses that this node may own. An address outside all pools is never announced. */
 export function announcementsOf(services: readonly Service[], view: PlanView): Announcement[] {
   const { name } = view.node.metadata;
-  const penalty = penaltyOf(view.node);
+  const penalty = view.isOutOfService ? Infinity : penaltyOf(view.node);
   const better =
     penalty > 0
       ? view.nodes.filter(
-          (node) => announces(node) && isNodeReady(node) && penaltyOf(node) < penalty,
+          (node) =>
+            node.metadata.name !== name &&
+            announces(node) &&
+            isNodeReady(node) &&
+            penaltyOf(node) < penalty,
         )
       : [];
   const uses = services.flatMap((service) =>

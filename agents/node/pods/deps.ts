@@ -1,6 +1,7 @@
 /** The services and settings that all pod actors of a node share. */
 
 import type { Client } from '../../../src/client/types.ts';
+import type { Evidence } from '../../../src/contracts/node-health.ts';
 import type { Clock } from '../../../src/lib/clock.ts';
 import type { Logger } from '../../../src/lib/logger.ts';
 import type { Slots } from '../../../src/lib/slots.ts';
@@ -59,6 +60,7 @@ export type PodServices = {
   /** Limits concurrent removals: a hundred at once would time out. */
   readonly removalSlots: Slots;
   readonly metrics: KubeletMetrics;
+  readonly evidence?: Evidence | undefined;
   readonly clock: Clock;
   readonly log: Logger;
   readonly settings: PodSettings;

@@ -34,6 +34,7 @@ import { type PodsAgentDeps, type PodsAgentOptions, podSettings } from './option
 import { watchPlugins } from './plugins/plugin-watcher.ts';
 import { MemoryGate } from './sandbox/memory-gate.ts';
 import { releaseOrphans } from './sandbox/orphans.ts';
+import { addStartProbes } from './sandbox/start-probes.ts';
 import { PodShutdown } from './shutdown/pod-shutdown.ts';
 import { runMirrorReconciler } from './static/mirrors.ts';
 import { staticPodsBehaviour } from './static/static-actor.ts';
@@ -105,6 +106,7 @@ export class Kubelet {
       ...basics,
       shutdown: this.shutdown,
       isHeldDown: this.#deps.isHeldDown,
+      evidence: this.#deps.evidence,
       groups: metrics.groups(resources.groups),
       devices,
       refusal: (pod) => pressure.refusal(pod),
@@ -115,6 +117,8 @@ export class Kubelet {
       },
     };
     await services.volumes.init();
+    const { evidence, probeNetwork } = this.#deps;
+    if (evidence) this.#agent.defer(addStartProbes({ ...services, evidence, probeNetwork }));
     const volumes = () => pods()?.flatMap((pod) => services.volumes.statesOf(pod));
     metrics.watchVolumes(() => volumes() ?? [], signal);
     this.volumes = services.volumes;

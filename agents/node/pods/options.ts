@@ -1,6 +1,7 @@
 /** The pod agent's dependencies and options. */
 
 import type { NodeDetails } from '../../../src/contracts/node-details.ts';
+import type { Evidence } from '../../../src/contracts/node-health.ts';
 import type { ReplicatedMounts } from '../common/managed-volumes.ts';
 import type { NodeAgentDeps } from '../common/node-agent.ts';
 import type { GiveUpWhile } from '../common/volume-disk.ts';
@@ -41,6 +42,10 @@ export type PodsAgentDeps = Omit<NodeAgentDeps, 'nodeName'> & {
   readonly availableMemory?: () => Promise<number | undefined>;
   /** Default: TCP from this process's network namespace. */
   readonly dialer?: Dialer;
+  /** Default none: the runtime and the start of sandboxes are not probed. */
+  readonly evidence?: Evidence;
+  /** Returns the network to which a test sandbox may connect. Default: none. */
+  readonly probeNetwork?: () => Promise<PodNetwork | undefined>;
   /** Default: mount(8). */
   readonly mounter?: Mounter;
   /** Default none: replicated volumes are refused. */

@@ -5,7 +5,7 @@
 
 import type { Presence } from '../../../agents/cluster/index.ts';
 import type { PeerId } from '../../mesh/types.ts';
-import type { Report } from './protocol.ts';
+import { presenceBy, type Report } from './protocol.ts';
 
 export type Question =
   /** Ask `peer` itself, and pass the question to `reported` with the outcome. */
@@ -52,11 +52,12 @@ type Absence = {
   /** The pending question to the member itself. */
   asking: Question | undefined;
   nextAskMs: number;
-  /** The intermediary that reached it last. */
+  /** The intermediary that reached it last, unless the member itself has answered since. */
   reachedBy: PeerId | undefined;
 };
 
 const SUSPECT: Presence = { kind: 'suspect' };
+const CUT_OFF: Presence = { kind: 'suspect', isCutOff: true };
 const LOST: Presence = { kind: 'lost' };
 
 /** The verdicts of one term of leadership. */
@@ -79,7 +80,8 @@ export class FailureDetector {
   presenceOf(peer: PeerId): Presence | undefined {
     const absence = this.#absent.get(peer);
     if (absence === undefined) return this.#present.get(peer);
-    return absence.heardMs === undefined ? LOST : SUSPECT;
+    if (absence.heardMs === undefined) return LOST;
+    return absence.reachedBy === undefined ? SUSPECT : CUT_OFF;
   }
 
   /** Replaces the members; a new one begins as a suspect. */
@@ -120,14 +122,15 @@ export class FailureDetector {
     if (report !== undefined) {
       // Any report, even `starting`, turns a lost member back into a suspect. A joining node is
       // declared lost before it can answer, and must not stay Unknown while it is starting.
-      this.#changed ||= absence.heardMs === undefined;
+      this.#changed ||= absence.heardMs === undefined || absence.reachedBy !== undefined;
+      absence.reachedBy = undefined;
       noteSignOfLife(absence, nowMs);
     }
     if (absence.asking !== question) return;
     absence.asking = undefined;
     if (report?.kind !== 'running') return;
     this.#absent.delete(peer);
-    this.#present.set(peer, { kind: 'present', ready: report.ready });
+    this.#present.set(peer, presenceBy(report));
     this.#changed = true;
   }
 
@@ -140,6 +143,7 @@ export class FailureDetector {
     const absence = this.#absent.get(peer);
     if (absence?.heardMs === undefined) return;
     if (reached) {
+      this.#changed ||= absence.reachedBy === undefined;
       absence.reachedBy = intermediary;
       noteSignOfLife(absence, nowMs);
     } else if (absence.inquiry !== undefined) absence.inquiry.intermediaries = 'replied';

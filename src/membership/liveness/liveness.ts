@@ -6,6 +6,7 @@
 import type { NodeLiveness, Presence } from '../../../agents/cluster/index.ts';
 import { DOUBT_METHOD, type Doubt } from '../../consensus/types.ts';
 import { QUIET_LEVEL } from '../../consensus/versions.ts';
+import type { Evidence } from '../../contracts/node-health.ts';
 import type { Timer } from '../../lib/clock.ts';
 import { SkeinError } from '../../lib/errors.ts';
 import type { Mesh, PeerId } from '../../mesh/types.ts';
@@ -17,6 +18,8 @@ import { OwnReport } from './own-report.ts';
 export type LivenessComponents = HeartbeatComponents & {
   readonly mesh: Pick<Mesh, 'self' | 'peers' | 'onPeer' | 'serve' | 'request'>;
   readonly votersFreeSpace: Pick<VotersFreeSpace, 'tellPeers'>;
+  /** Default: the node has no symptoms. */
+  readonly evidence?: Pick<Evidence, 'symptoms'>;
   /** True while this node gives no report, so that the leader declares it lost. Default: never. */
   readonly isWithheld?: () => boolean;
 };
@@ -45,12 +48,13 @@ export class Liveness implements NodeLiveness {
   #timer: Timer;
 
   constructor(components: LivenessComponents, nodeName: string) {
-    const { mesh, consensus, clock, readiness, isWithheld } = components;
+    const { mesh, consensus, clock, readiness, evidence, isWithheld } = components;
     this.#components = components;
     if (!this.#isQuiet()) this.#stopHeartbeats = startHeartbeats(components, nodeName);
     this.#report = new OwnReport({
       mesh,
       readiness,
+      evidence,
       isWithheld,
       sendDoubt: () => this.#sendDoubt(),
       onAsked: () => this.#endHeartbeats(),

@@ -4,6 +4,7 @@
  */
 
 import type { ReportedReadiness } from '../../../agents/cluster/index.ts';
+import type { Evidence } from '../../contracts/node-health.ts';
 import { SkeinError } from '../../lib/errors.ts';
 import type { Mesh } from '../../mesh/types.ts';
 import {
@@ -19,6 +20,8 @@ export type OwnReportComponents = {
   readonly mesh: Pick<Mesh, 'serve' | 'request'>;
   /** Returns the node's own readiness problems. */
   readonly readiness: () => ReportedReadiness | 'starting' | undefined;
+  /** Default: the node has no symptoms. */
+  readonly evidence?: Pick<Evidence, 'symptoms'> | undefined;
   /** True while the leader is to count this node as lost. Default: never. */
   readonly isWithheld?: (() => boolean) | undefined;
   /**
@@ -91,7 +94,9 @@ export class OwnReport {
   }
 
   #current(): Report | undefined {
-    const { readiness, isWithheld } = this.#components;
-    return this.#stopped || isWithheld?.() ? undefined : reportOf(readiness());
+    const { readiness, evidence, isWithheld } = this.#components;
+    return this.#stopped || isWithheld?.()
+      ? undefined
+      : reportOf(readiness(), evidence?.symptoms());
   }
 }

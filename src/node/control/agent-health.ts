@@ -1,11 +1,11 @@
 /** The health of the node agents, which replicas and workers report alike. */
 
 import type { ReportedReadiness } from '../../../agents/cluster/index.ts';
+import { NODE_SHUTTING_DOWN } from '../../../agents/common/host-state.ts';
 import type { RuleHealth } from '../../../agents/node/common/nftables/rule-health.ts';
 import { describeRefusals } from '../../../agents/node/common/rules-condition.ts';
 import { RUNTIME_UNTRIED } from '../../../agents/node/pods/kubelet.ts';
 import type { PodsAgent } from '../../../agents/node/pods/pods-agent.ts';
-import { NODE_SHUTTING_DOWN } from '../../../agents/node/pods/shutdown/plan.ts';
 import { restartAdvice } from '../../membership/second-family.ts';
 import { missingAddresses, type OwnAddresses } from '../../settings/own-addresses.ts';
 import type { CommonCore } from '../context.ts';

@@ -47,6 +47,7 @@ import { startAgents } from '../agents/start-agents.ts';
 import { Autonomy } from '../autonomy/autonomy.ts';
 import type { NodeContext, NodeRole, RunningParts, Starting } from '../context.ts';
 import { agentFindings, type HealthSources, readinessOf } from '../control/agent-health.ts';
+import { startOwnProbes } from '../own-probes.ts';
 import { serveUsage } from '../serving/cluster-usage.ts';
 import { serveNodeInternals } from '../serving/node-internals.ts';
 import { untilServingGranted } from './serving-grant.ts';
@@ -78,7 +79,7 @@ async function startWorker(
   const { clock, random, log, metrics } = shared;
   let health: HealthSources | undefined;
   const core = await openWorker(starting, () =>
-    reportOf(health ? readinessOf(health) : 'starting'),
+    reportOf(health ? readinessOf(health) : 'starting', shared.evidence.symptoms()),
   );
   const context = { ...starting, core };
   const { mesh, store } = core;
@@ -98,6 +99,7 @@ async function startWorker(
   const { pods, addresses } = agents;
   pods.advertisePort(kubeletPort);
   pods.onReadiness(() => core.uplink.reportChanged());
+  shared.evidence.onChange(() => core.uplink.reportChanged());
   const unused = await unusedSettings(config, given);
   for (const text of [unused, dormantSettings(given)]) if (text !== undefined) log.warn({}, text);
   const settings = () =>
@@ -145,6 +147,7 @@ async function createAgents(context: Context, { actors, images, extensions }: Ag
       for (const end of ends) end();
     };
   };
+  startOwnProbes(context, { ruleHealth, followLeader });
   const members = membersPort({ core, client, clock, hasLeader, uplink }, config);
   const basics = { actors, client, clock, random, log, members, nodeName: config.nodeName };
   const options = agentOptions(core, config);
@@ -153,6 +156,7 @@ async function createAgents(context: Context, { actors, images, extensions }: Ag
       ...basics,
       metrics,
       ruleHealth,
+      evidence: shared.evidence,
       site: core.site,
       images: images.loaded,
       linkLost: () => shared.links.emit('lost'),

@@ -5,7 +5,7 @@
  */
 
 import type { Presence } from '../../../agents/cluster/index.ts';
-import type { Report } from '../../membership/liveness/protocol.ts';
+import { presenceBy, type Report } from '../../membership/liveness/protocol.ts';
 import type { PeerId } from '../../mesh/types.ts';
 
 /** The least time from a worker's last sign of life until it is lost; the same as for a replica. */
@@ -114,9 +114,7 @@ export class Presences {
     const reports = [...(this.#sessions.get(worker)?.values() ?? [])];
     const report = reports.at(-1) ?? this.#absent.get(worker)?.answer;
     if (report === 'none') return { kind: 'lost' };
-    return report?.kind === 'running'
-      ? { kind: 'present', ready: report.ready }
-      : { kind: 'suspect' };
+    return report?.kind === 'running' ? presenceBy(report) : { kind: 'suspect' };
   }
 
   /**

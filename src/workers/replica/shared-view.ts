@@ -2,6 +2,7 @@
 
 import { BALANCER_NODE_LABELS } from '../../../agents/common/load-balancers.ts';
 import { PROVIDED_IP_ANNOTATION } from '../../../agents/common/node-addresses.ts';
+import { IMPAIRED } from '../../../agents/common/node-health.ts';
 import { ROLE_LABEL } from '../../../agents/common/node-role.ts';
 import { TAINT_NOT_READY, TAINT_UNREACHABLE } from '../../../agents/common/taints.ts';
 import { CONFIG_MAPS } from '../../../agents/node/dns/config-reading.ts';
@@ -46,7 +47,7 @@ function projection<T>(reduce: (object: T) => object | undefined): Projection {
   };
 }
 
-const NODE_CONDITIONS = ['Ready', 'NetworkUnavailable'];
+const NODE_CONDITIONS = ['Ready', 'NetworkUnavailable', IMPAIRED];
 
 const NODE_LABELS = [ZONE_LABEL, ROLE_LABEL, ...BALANCER_NODE_LABELS];
 /**

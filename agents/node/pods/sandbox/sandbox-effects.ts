@@ -55,7 +55,7 @@ async function createSandbox(
   attempt: number,
   signal: AbortSignal,
 ): Promise<CreatedSandbox> {
-  const { runtime, settings, clock, slots, checkpoints, runtimeClasses, groups } = services;
+  const { settings, clock, slots, checkpoints, runtimeClasses, groups } = services;
   const { sandboxImage } = settings;
   const refusal = verifyHostUsers(pod);
   if (refusal !== undefined) throw new SkeinError('config-invalid', refusal);
@@ -71,17 +71,15 @@ async function createSandbox(
       parentGroup,
       ...(handler ? { runtime: handler } : {}),
     });
-    const created = await create(services, request, call);
-    try {
-      await withTimeout('start', call, (inner) => runtime.start(created, inner));
-    } catch (error) {
-      await discard(services, created);
-      throw error;
-    }
-    return created;
+    const starting = createAndStart(services, request, call);
+    services.evidence?.watch('runtime', starting);
+    services.evidence?.watch('sandbox', starting);
+    return starting;
   }, signal);
   try {
-    const ips = await connect(services, pod, id, signal);
+    const connecting = connect(services, pod, id, signal);
+    services.evidence?.watch('sandbox', connecting);
+    const ips = await connecting;
     await writeEtcFiles(services, pod, ips);
     await checkpoints.saveSandbox(pod.metadata.uid ?? '', { id, ips });
     return { id, ips };
@@ -159,6 +157,21 @@ async function connect(
   const created = await withTimeout('attach', call, (inner) => network.attach(target, inner));
   if (created.unshaped) events.record(podSubject(pod), UNDEFINED_SHAPER);
   return created.ips;
+}
+
+async function createAndStart(
+  services: PodServices,
+  request: ContainerRequest,
+  call: CallContext,
+): Promise<string> {
+  const id = await create(services, request, call);
+  try {
+    await withTimeout('start', call, (inner) => services.runtime.start(id, inner));
+  } catch (error) {
+    await discard(services, id);
+    throw error;
+  }
+  return id;
 }
 
 /** Creates the pause container. On failure, rebuilds its image, which may have been pruned. */

@@ -3,7 +3,7 @@
  */
 
 import { findCondition } from '../../../../src/resources/common/conditions.ts';
-import { isNodeReady } from '../../../common/host-state.ts';
+import { isNodeReady, NODE_SHUTTING_DOWN } from '../../../common/host-state.ts';
 import type { Node, Pod } from '../../../common/kinds.ts';
 import { controllerOf } from '../../../common/owners.ts';
 import { graceSecondsOf } from '../common/pod-spec.ts';
@@ -20,9 +20,6 @@ export type Allowance = {
   /** When the next group begins, even if pods are left. */
   readonly waitMs: number;
 };
-
-/** The message of the Node's Ready condition during a shutdown; the kubelet's. */
-export const NODE_SHUTTING_DOWN = 'node is shutting down';
 
 /** Planned for each group after its grace period: SIGKILL, and the removal of sandboxes and volumes. */
 const TEARDOWN_MS = 3_000;

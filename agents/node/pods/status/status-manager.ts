@@ -4,7 +4,9 @@ import type { ActorContext } from '../../../../src/actors/types.ts';
 import { isConflict, isForbidden, isNotFound } from '../../../../src/client/errors.ts';
 import { backoffMs } from '../../../../src/lib/backoff.ts';
 import { messageOf } from '../../../../src/lib/errors.ts';
+import { findCondition, isConditionTrue } from '../../../../src/resources/common/conditions.ts';
 import type { Pod, PodStatus } from '../../../common/kinds.ts';
+import { isOutOfService, isReadyButForItsNode } from '../../../common/node-health.ts';
 import { withTimeout } from '../common/deadlines.ts';
 import { isStatic } from '../common/static-pods.ts';
 import type { PodServices } from '../deps.ts';
@@ -25,6 +27,7 @@ type StatusInputs = {
   readonly record: PodRecord;
   readonly current: PodStatus | undefined;
   readonly hostIPs: readonly string[];
+  readonly isHeldBack: boolean;
 };
 
 export class StatusManager {
@@ -72,7 +75,8 @@ export class StatusManager {
   /** Schedules a write if the record's status differs from the one in the API. */
   changed(record: PodRecord): void {
     if (record.frozen || this.#writing || this.#failures > 0) return;
-    const now = { record, current: this.#current, hostIPs: this.#services.settings.hostIPs };
+    const { hostIPs } = this.#services.settings;
+    const now = { record, current: this.#current, hostIPs, isHeldBack: this.#isHeldBack() };
     if (this.#upToDate !== undefined && isSame(this.#upToDate, now)) return;
     const desired = this.#desired(record);
     if (this.#patch(desired) === undefined) {
@@ -158,7 +162,21 @@ export class StatusManager {
   #desired(record: PodRecord): PodStatus {
     const { settings, clock } = this.#services;
     const context = { node: { hostIPs: settings.hostIPs }, previous: this.#current };
-    return statusOf(record, context, clock.nowMs());
+    const status = statusOf(record, context, clock.nowMs());
+    const held = this.#isHeldBack() && findCondition({ status: this.#current }, 'Ready');
+    if (!held || !isConditionTrue({ status }, 'Ready')) return status;
+    const conditions = (status.conditions ?? []).map((one) => (one.type === 'Ready' ? held : one));
+    return { ...status, conditions };
+  }
+
+  /**
+   * True while the leader keeps this pod not ready because this node is out of service. Restoring
+   * Ready meanwhile would only make the leader reset it again.
+   */
+  #isHeldBack(): boolean {
+    if (!isReadyButForItsNode({ status: this.#current ?? {} })) return false;
+    const { client, settings } = this.#services;
+    return isOutOfService(client.informer('Node').get({ name: settings.nodeName }));
   }
 
   #patch(desired: PodStatus): object | undefined {
@@ -213,6 +231,9 @@ export class StatusManager {
 
 function isSame(one: StatusInputs, other: StatusInputs): boolean {
   return (
-    one.record === other.record && one.current === other.current && one.hostIPs === other.hostIPs
+    one.record === other.record &&
+    one.current === other.current &&
+    one.hostIPs === other.hostIPs &&
+    one.isHeldBack === other.isHeldBack
   );
 }

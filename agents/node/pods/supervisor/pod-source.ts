@@ -3,6 +3,7 @@
 import { isNotFound } from '../../../../src/client/errors.ts';
 import { findCondition } from '../../../../src/resources/common/conditions.ts';
 import type { Node, Pod } from '../../../common/kinds.ts';
+import { impairmentOf, isOutOfService } from '../../../common/node-health.ts';
 import type { SavedPod } from '../checkpoints/checkpoints.ts';
 import type { ChangedObject, Objects } from '../checkpoints/object-source.ts';
 import { withTimeout } from '../common/deadlines.ts';
@@ -23,8 +24,10 @@ export type SupervisorMessage =
   | { readonly kind: 'container-event'; readonly event: ContainerEvent }
   /** `reconnected`: the runtime may have been down. */
   | { readonly kind: 'relist'; readonly reconnected?: boolean }
-  /** A node has turned Ready=False. */
+  /** A node has turned Ready=False, or impaired. */
   | { readonly kind: 'node-failed' }
+  /** This node was out of service, and no longer is. */
+  | { readonly kind: 'back-in-service' }
   | { readonly kind: 'listed'; readonly containers: readonly ContainerSummary[] }
   | { readonly kind: 'list-failed'; readonly message: string }
   /** A slot of a backlog may have expired. */
@@ -69,7 +72,7 @@ export function apiPodSource(
       const subscriptions = [
         bound.subscribe(tell),
         objects.subscribe((object) => tell({ kind: 'object-changed', object })),
-        onNodeFailure(client, () => tell({ kind: 'node-failed' })),
+        followNodes(client, nodeName, tell),
       ];
       return () => {
         for (const unsubscribe of subscriptions) unsubscribe();
@@ -79,16 +82,26 @@ export function apiPodSource(
 }
 
 /**
- * Calls `listener` when any node turns Ready=False. Whatever broke that node's runtime, such as an
- * update, may have broken this node's too. A failed node's pods are evicted only while another node
- * is Ready, so this node must check its runtime now and not at its next relist.
+ * Tells the supervisor when this node is back in service, and when any node fails. Whatever broke
+ * that node, such as an update or a storage network, may have broken this node too. A failed node's
+ * pods move only while other nodes work, so this node must check itself now, and not at its next
+ * relist or probe.
  */
-function onNodeFailure(client: PodServices['client'], listener: () => void): () => void {
+function followNodes(
+  client: PodServices['client'],
+  nodeName: string,
+  tell: (message: SupervisorMessage) => void,
+): () => void {
   const readyOf = (node: Node) => findCondition(node, 'Ready')?.status;
   return client.informer('Node').subscribe(
     (event) => {
       if (event.type !== 'modified') return;
-      if (readyOf(event.object) === 'False' && readyOf(event.previous) === 'True') listener();
+      const { object, previous } = event;
+      const turnsNotReady = readyOf(object) === 'False' && readyOf(previous) === 'True';
+      if (turnsNotReady || (impairmentOf(object) && !impairmentOf(previous)))
+        tell({ kind: 'node-failed' });
+      if (object.metadata.name === nodeName && isOutOfService(previous) && !isOutOfService(object))
+        tell({ kind: 'back-in-service' });
     },
     undefined,
     { changesOnly: true },

@@ -218,6 +218,11 @@ export class Supervisor {
         break;
       case 'node-failed':
         this.#relister.relistSoon();
+        this.#services.evidence?.doubt('disk');
+        this.#services.evidence?.doubt('runtime');
+        break;
+      case 'back-in-service':
+        for (const { ref } of this.#actors.byUid.values()) ref.tell({ kind: 'sync' });
         break;
       case 'listed':
         this.#onListed(message.containers);

@@ -1,13 +1,12 @@
 /** Explains why a node is not ready, or takes no new pods. */
 
 import { blockingBudgets, podsToDrain } from '../../../../agents/cluster/common/drain.ts';
-import { isHostUp } from '../../../../agents/common/host-state.ts';
+import { isHostUp, NODE_SHUTTING_DOWN } from '../../../../agents/common/host-state.ts';
 import { isCordonedForReboot, rebootNoteOf } from '../../../../agents/common/node-maintenance.ts';
 import { TAINT_UNINITIALIZED } from '../../../../agents/common/taints.ts';
 import { networkFaultOf } from '../../../../agents/node/common/node-faults.ts';
 import { refusedRulesOf } from '../../../../agents/node/common/rules-condition.ts';
 import { HOUSEKEEPING_FAULTS } from '../../../../agents/node/common/standing-condition.ts';
-import { NODE_SHUTTING_DOWN } from '../../../../agents/node/pods/shutdown/plan.ts';
 import { keyOf } from '../../../client/keys.ts';
 import { findCondition, isConditionTrue } from '../../../resources/common/conditions.ts';
 import type { Node } from '../../../resources/generated/kinds.ts';
@@ -24,6 +23,7 @@ import {
 import type { Explainer, World } from '../common/explainer.ts';
 import { warningsOf } from '../common/lookups.ts';
 import { listOf, refOf } from '../common/refs.ts';
+import { explainImpairment } from './impaired-node.ts';
 import { explainOrphans } from './kept-volumes.ts';
 
 const HISTORY_MAX = 3;
@@ -84,6 +84,8 @@ function evaluate(node: Node, world: World): Finding {
   const { name } = node.metadata;
   const ready = findCondition(node, 'Ready');
   if (!ready && isNew(world, node)) return fine('Joining', `Node ${name} is joining the cluster`);
+  const impaired = ready?.message !== NODE_SHUTTING_DOWN && explainImpairment(node);
+  if (impaired) return impaired;
   if (ready?.status === 'False') return notReady(name, ready);
   if (ready?.reason === 'OlderCopy' || ready?.reason === 'LogDiverged')
     return refusedData(name, ready);

@@ -2,11 +2,7 @@ import { once } from 'node:events';
 import { type AddressInfo, createServer } from 'node:net';
 import t, { type Test } from 'tap';
 import { isPodReady } from '../../../../agents/cluster/common/pods.ts';
-import type {
-  NodeHeartbeat,
-  NodeLiveness,
-  Presence,
-} from '../../../../agents/cluster/node-lifecycle/protocol.ts';
+import type { NodeHeartbeat } from '../../../../agents/cluster/node-lifecycle/protocol.ts';
 import { isHostUp, STOPPED_AT_ANNOTATION } from '../../../../agents/common/host-state.ts';
 import { UNDIALABLE_ANNOTATION } from '../../../../agents/common/undialable.ts';
 import type { ActorRef } from '../../../../src/actors/types.ts';
@@ -22,6 +18,7 @@ import {
 } from '../../../../src/resources/core/pod/fencing-lease.ts';
 import { deployment, service } from '../objects.ts';
 import { FakeNodes, node, pod, TestCluster } from '../support.ts';
+import { Presences } from './presences.ts';
 
 const NAMES = ['n1', 'n2', 'n3'];
 
@@ -62,29 +59,6 @@ class Hearts {
       this.leader?.tell(heartbeat);
     }
     this.#timer = this.#cluster.clock.after(500, () => this.#beat());
-  }
-}
-
-/** The leader's verdicts from feature level 4 on; there are none at first. */
-class Presences implements NodeLiveness {
-  /** How often the controller has asked for one. */
-  lookups = 0;
-  readonly #of = new Map<string, Presence>();
-  readonly #listeners = new Set<() => void>();
-
-  presenceOf(name: string): Presence | undefined {
-    this.lookups++;
-    return this.#of.get(name);
-  }
-
-  onChange(listener: () => void): () => void {
-    this.#listeners.add(listener);
-    return () => void this.#listeners.delete(listener);
-  }
-
-  set(presence: Presence, ...names: string[]): void {
-    for (const name of names) this.#of.set(name, presence);
-    for (const listener of this.#listeners) listener();
   }
 }
 

@@ -6,7 +6,7 @@ import {
   type NodeHeartbeat,
   type ReportedReadiness,
 } from '../../../../agents/cluster/node-lifecycle/protocol.ts';
-import { NODE_SHUTTING_DOWN } from '../../../../agents/node/pods/shutdown/plan.ts';
+import { NODE_SHUTTING_DOWN } from '../../../../agents/common/host-state.ts';
 import type { ActorRef } from '../../../../src/actors/types.ts';
 import type { KindName } from '../../../../src/client/types.ts';
 import { refTo } from '../../../../src/diagnostics/why/common/refs.ts';

@@ -1,8 +1,8 @@
 /** A whole pod agent on the in-memory runtime, whose machine shuts down and boots again. */
 
 import t, { type Test } from 'tap';
+import { NODE_SHUTTING_DOWN } from '../../../../../agents/common/host-state.ts';
 import type { Pod } from '../../../../../agents/common/kinds.ts';
-import { NODE_SHUTTING_DOWN } from '../../../../../agents/node/pods/shutdown/plan.ts';
 import { findCondition } from '../../../../../src/resources/common/conditions.ts';
 import { until } from '../../../../support/dockerd.ts';
 import { isReady, NODE } from '../support/cluster.ts';

@@ -1,0 +1,115 @@
+/** Gives the judge its evidence about each node, and keeps its verdicts for one term of leadership. */
+
+import { NODE_PARTS } from '../../../src/contracts/node-health.ts';
+import { findCondition } from '../../../src/resources/common/conditions.ts';
+import { NODE_SHUTTING_DOWN } from '../../common/host-state.ts';
+import type { Node } from '../../common/kinds.ts';
+import {
+  CUT_OFF_REASON,
+  IMPAIRED_REASONS,
+  impairmentOf,
+  isOutOfService,
+} from '../../common/node-health.ts';
+import { TAINT_NOT_READY } from '../../common/taints.ts';
+import { HEALTHY, type Health, isBroken, judge, type ObservedSymptom, resumed } from './judge.ts';
+import type { HeartbeatTracker } from './tracker.ts';
+
+const CUT_OFF: ObservedSymptom = {
+  part: 'cluster-state',
+  kind: 'hung',
+  detail: 'other nodes reach it, but the leader does not',
+  isCutOff: true,
+};
+
+export class HealthRecords {
+  readonly #tracker: HeartbeatTracker;
+  #records = new Map<string, Health>();
+  #isSettled = true;
+
+  constructor(tracker: HeartbeatTracker) {
+    this.#tracker = tracker;
+  }
+
+  /** False if a verdict may change by the passing of time alone. */
+  get isSettled(): boolean {
+    return this.#isSettled;
+  }
+
+  /** Undefined until `update` has seen the node. */
+  of(node: string): Health | undefined {
+    return this.#records.get(node);
+  }
+
+  /** Judges all `nodes`, forgets all others, and returns the names of those whose verdict changed. */
+  update(nodes: readonly Node[], nowMs: number): string[] {
+    const seen = nodes.map((node) => {
+      const { name } = node.metadata;
+      const before = this.#records.get(name) ?? healthOn(node, nowMs);
+      const symptoms = this.#symptomsOf(name, before, nowMs);
+      const parts = symptoms?.map(({ part }) => part);
+      const broken = isBroken(parts ?? NODE_PARTS.filter((part) => part in before.sinceMs));
+      return { name, before, symptoms, broken, fit: !broken && this.#isRunning(node, nowMs) };
+    });
+    const [broken, fit] = [seen.filter((one) => one.broken), seen.filter((one) => one.fit)];
+    const changed: string[] = [];
+    this.#records = new Map();
+    this.#isSettled = true;
+    for (const { name, before, symptoms, ...own } of seen) {
+      const others = {
+        broken: broken.length - Number(own.broken),
+        fit: fit.length - Number(own.fit),
+      };
+      // Without a current observation the verdict stays as it is.
+      const health = symptoms === undefined ? before : judge(before, symptoms, { others, nowMs });
+      this.#records.set(name, health);
+      this.#isSettled &&= health.isSettled;
+      if (summaryOf(health) !== summaryOf(before)) changed.push(name);
+    }
+    return changed;
+  }
+
+  #symptomsOf(node: string, before: Health, nowMs: number): ObservedSymptom[] | undefined {
+    const tracker = this.#tracker;
+    if (!tracker.isSpeaking(node, nowMs)) return tracker.isCutOff(node) ? [CUT_OFF] : undefined;
+    // A link that loses large packets comes and goes. Between two cuts the node reports that its
+    // state is outdated, which is the same fault and must not change the Node each time.
+    const symptoms: ObservedSymptom[] = tracker
+      .symptoms(node)
+      .map((one) => (one.part === CUT_OFF.part && before.cause?.isCutOff ? CUT_OFF : one));
+    const { status, message = '' } = tracker.reported(node) ?? {};
+    if (status !== 'False' || message === NODE_SHUTTING_DOWN) return symptoms;
+    // The node declares that its runtime is down. A more serious symptom is the likely cause.
+    const runtime: ObservedSymptom = { part: 'runtime', kind: 'failing', detail: message };
+    const [first = runtime, ...rest] = NODE_PARTS.flatMap((part) =>
+      part === 'runtime' ? [runtime] : symptoms.filter((one) => one.part === part),
+    );
+    return [{ ...first, isDeclared: true }, ...rest];
+  }
+
+  /** False for a node that is lost or shuts down, and for one that has not returned from that. */
+  #isRunning(node: Node, nowMs: number): boolean {
+    const { name } = node.metadata;
+    if (this.#tracker.isSpeaking(name, nowMs)) {
+      return this.#tracker.reported(name)?.status !== 'False';
+    }
+    const isReady = findCondition(node, 'Ready')?.status === 'True';
+    return isReady && this.#tracker.verdict(name, nowMs) === 'heard';
+  }
+}
+
+/** The parts of a verdict that are written to the Node. */
+function summaryOf({ step, cause, probation }: Health): string {
+  return step === 'healthy' ? '' : `${step} ${cause?.detail} ${probation?.lastsMs}`;
+}
+
+/** Reads the verdict of an earlier leader. That leader's count of relapses is not stored. */
+function healthOn(node: Node, nowMs: number): Health {
+  const { reason, message = '' } = impairmentOf(node) ?? {};
+  const part = NODE_PARTS.find((one) => IMPAIRED_REASONS[one] === reason);
+  if (part === undefined) return HEALTHY;
+  const isCutOff = findCondition(node, 'Ready')?.reason === CUT_OFF_REASON;
+  const cause: ObservedSymptom = isCutOff ? CUT_OFF : { part, kind: 'failing', detail: message };
+  if (isOutOfService(node)) return resumed('out', cause, nowMs);
+  const isClosed = node.spec.taints?.some(({ key }) => key === TAINT_NOT_READY);
+  return resumed(isClosed ? 'closed' : 'named', cause, nowMs);
+}

@@ -1,0 +1,87 @@
+/** The probes of what every pod needs for its start: the container runtime, and a sandbox. */
+
+import type { Evidence, Probe } from '../../../../src/contracts/node-health.ts';
+import { withTimeout } from '../common/deadlines.ts';
+import { LABEL } from '../common/labels.ts';
+import type { PodServices } from '../deps.ts';
+import type { PodNetwork } from '../ports.ts';
+import { PAUSE_COMMAND } from '../runtime/sandbox-image.ts';
+
+type Ports = Pick<PodServices, 'runtime' | 'clock' | 'settings'> & {
+  readonly evidence: Evidence;
+  /** Returns the network for the test sandbox, or undefined if the test must not use one. */
+  readonly probeNetwork?: (() => Promise<PodNetwork | undefined>) | undefined;
+};
+
+const RUNTIME_PERIOD_MS = 10_000;
+/** A small machine that starts many pods needs several seconds for each sandbox. */
+const SANDBOX_PATIENCE_MS = 15_000;
+const PROBE_NAME = 'skein-probe';
+/** No container has this label, so the runtime's answer is short on any node. */
+const UNUSED_LABEL = 'dev.skein.none=true';
+
+/** Adds both probes. Returns the function that removes them. */
+export function addStartProbes(ports: Ports): () => void {
+  const { evidence, runtime } = ports;
+  const ofRuntime: Probe = {
+    what: 'a request to the container runtime',
+    periodMs: RUNTIME_PERIOD_MS,
+    run: async ({ signal }) => void (await runtime.list(UNUSED_LABEL, signal)),
+  };
+  const ofSandbox: Probe = {
+    what: 'the start of a test sandbox',
+    patienceMs: SANDBOX_PATIENCE_MS,
+    run({ signal }) {
+      evidence.doubt('disk');
+      return startTestSandbox(ports, signal);
+    },
+  };
+  const removals = [
+    evidence.addProbe('runtime', ofRuntime),
+    evidence.addProbe('sandbox', ofSandbox),
+  ];
+  return () => {
+    for (const remove of removals) remove();
+  };
+}
+
+/**
+ * Starts, connects and removes a pause container. It has no labels of a pod, so no pod actor adopts
+ * it. Its name is fixed, so the next test replaces a container that a crash has left.
+ */
+async function startTestSandbox(ports: Ports, signal: AbortSignal): Promise<void> {
+  const { runtime, clock, settings } = ports;
+  const { nodeName, sandboxImage: image } = settings;
+  // The cleanup must also run after an abort.
+  const cleanup = { clock, signal: new AbortController().signal };
+  await runtime.ensureSandboxImage(image, signal);
+  const id = await runtime.create(
+    {
+      name: `${PROBE_NAME}_${nodeName}`,
+      image,
+      labels: { [LABEL.node]: nodeName },
+      command: PAUSE_COMMAND,
+      stopSignal: 'SIGKILL',
+      network: 'private',
+      ipc: 'private',
+      pid: 'private',
+    },
+    signal,
+  );
+  try {
+    await runtime.start(id, signal);
+    const network = await ports.probeNetwork?.();
+    if (network === undefined) return;
+    const pid = (await runtime.inspect(id, signal))?.pid;
+    if (!pid) throw new Error('the sandbox ended right after its start');
+    const owner = { podUid: PROBE_NAME, namespace: 'kube-system', name: PROBE_NAME };
+    const target = { ...owner, containerId: id, netnsPath: `/proc/${pid}/ns/net`, hostPorts: [] };
+    try {
+      await network.attach(target, signal);
+    } finally {
+      await withTimeout('detach', cleanup, (inner) => network.detach(target, inner));
+    }
+  } finally {
+    await withTimeout('remove', cleanup, (inner) => runtime.remove(id, inner));
+  }
+}
