@@ -6,8 +6,18 @@
 export type Timer = { cancel(): void };
 
 export interface Clock {
-  /** Wall time, milliseconds since the epoch. Only for timestamps shown to users. */
+  /**
+   * Wall time, milliseconds since the epoch, for timestamps. In a node this is the time on which
+   * the cluster's machines agree (src/membership/clocks).
+   */
   nowMs(): number;
+  /** How far `nowMs` is ahead of the machine's own wall clock. Default 0. */
+  correctionMs?(): number;
+  /**
+   * True from a node's start until its time was compared with another machine's. Nothing may be
+   * deleted or failed by age meanwhile. Default false.
+   */
+  isInDoubt?(): boolean;
   /** Milliseconds since an arbitrary start, never going back. For every duration and deadline. */
   monotonicMs(): number;
   /** Calls `action` once after `delayMs` (>= 0, however long) unless cancelled. */
@@ -28,6 +38,28 @@ export const systemClock: Clock = {
   after: (delayMs, action) => chainTimers(delayMs, action, timeout),
   soon: (action) => void setImmediate(action),
 };
+
+/** The machine's own wall time, by which the kernel, Docker and other programs go. */
+export function machineNowMs(clock: Pick<Clock, 'nowMs' | 'correctionMs'>): number {
+  return clock.nowMs() - (clock.correctionMs?.() ?? 0);
+}
+
+/**
+ * Converts a past time that the machine's clock has stamped, such as a file's mtime, to the time of
+ * `clock`. A stamp from before the machine's clock went wrong needs no correction, and cannot be
+ * told from a later stamp. So the result is the later of both readings that is not in the future,
+ * by which nothing seems older than it is.
+ */
+export function fromMachineMs(
+  clock: Pick<Clock, 'nowMs' | 'correctionMs'>,
+  stampMs: number,
+): number {
+  const correctionMs = clock.correctionMs?.() ?? 0;
+  if (correctionMs === 0) return stampMs;
+  const nowMs = clock.nowMs();
+  const laterMs = stampMs + Math.max(0, correctionMs);
+  return laterMs <= nowMs ? laterMs : Math.min(nowMs, stampMs + Math.min(0, correctionMs));
+}
 
 /**
  * Waits `delayMs` with a chain of timers of `start`, none longer than TIMEOUT_MS_MAX, then calls

@@ -8,7 +8,7 @@ import { once } from 'node:events';
 import { createReadStream } from 'node:fs';
 import { type FileHandle, mkdir, open, readdir, rename, rm, stat, utimes } from 'node:fs/promises';
 import { join } from 'node:path';
-import type { Clock } from '../../../src/lib/clock.ts';
+import { type Clock, fromMachineMs } from '../../../src/lib/clock.ts';
 import { SkeinError } from '../../../src/lib/errors.ts';
 import { decompressed } from './decompressed.ts';
 
@@ -104,7 +104,7 @@ export class BlobStore {
       const info = await stat(path).catch(() => undefined);
       if (info === undefined) continue;
       const keptMs = name.endsWith('.part') ? partKeptMs : wholeKeptMs;
-      if (this.#clock.nowMs() - info.mtimeMs <= keptMs) continue;
+      if (this.#clock.nowMs() - fromMachineMs(this.#clock, info.mtimeMs) <= keptMs) continue;
       await rm(path, { force: true });
       freedBytes += info.size;
     }

@@ -3,6 +3,7 @@
 import { type FSWatcher, watch } from 'node:fs';
 import { join } from 'node:path';
 import type { ReconcileResult } from '../../../src/client/types.ts';
+import { machineNowMs } from '../../../src/lib/clock.ts';
 import { configMapTexts, readTextFile } from '../../../src/lib/decode-text.ts';
 import { messageOf, SkeinError } from '../../../src/lib/errors.ts';
 import { runYielding } from '../../../src/lib/event-loop/time-budget.ts';
@@ -191,7 +192,7 @@ export class ResolverSyncer {
     const podCidrs = currentPodCidrs(client, clusterCidrs);
     const settings = { directory, domain, podCidrs, cacheSeconds, ttlSeconds, ownsClusterset };
     files.set(CONFIG_FILE, unboundConfig({ ...settings, forwards, customNames }));
-    const offsetMs = clock.nowMs() - clock.monotonicMs();
+    const offsetMs = machineNowMs(clock) - clock.monotonicMs();
     if (offsetMs < this.#clockOffsetMs - CLOCK_STEP_MS_MAX) unbound.dropCache();
     this.#clockOffsetMs = offsetMs;
     await unbound.sync(files, addresses);

@@ -279,7 +279,7 @@ export class Kubelet {
         },
         recordEvent: (event) => recorderOn(events).record(nodeSubject(nodeName), event),
         removeOldContainers: async (signal) => {
-          if (!Number.isFinite(deadContainerMsMax)) return;
+          if (!Number.isFinite(deadContainerMsMax) || clock.isInDoubt?.()) return;
           const endedByMs = clock.nowMs() - deadContainerMsMax;
           await removeDeadContainers(deps, (uid) => this.supervisor?.pod(uid), {
             signal,

@@ -69,9 +69,12 @@ export function podBehaviour(
       const pod = start.pod();
       const adopted = await inspectPod(services, pod, listed, signal);
       const restartBackoff = services.settings.backoff;
-      const record = initialRecord(pod, { restartBackoff, adopted }, services.clock.nowMs());
+      const { clock } = services;
+      const clockSteps = new ClockSteps(clock);
+      const isClockInDoubt = clock.isInDoubt?.() ?? false;
+      const record = initialRecord(pod, { restartBackoff, adopted, isClockInDoubt }, clock.nowMs());
       const rejection = await admitPod(services, record, start.admission, signal);
-      const worker = new PodWorker({ services, context, start }, record);
+      const worker = new PodWorker({ services, context, start }, record, clockSteps);
       worker.begin(rejection);
       return worker;
     },
@@ -100,6 +103,7 @@ class PodWorker {
   constructor(
     { services, context, start }: Pick<PodScope, 'services' | 'context'> & { start: PodStart },
     record: ReducedRecord,
+    clockSteps: ClockSteps,
   ) {
     this.#record = record;
     this.#services = services;
@@ -108,7 +112,7 @@ class PodWorker {
     this.#status = new StatusManager(services, context, record.pod);
     this.#prober = new Prober(services, context);
     this.#timeSync = services.metrics.podWorker(record);
-    this.#clockSteps = new ClockSteps(services.clock);
+    this.#clockSteps = clockSteps;
     context.signal.addEventListener('abort', () => services.memoryGate.forget(this.#record.pod));
   }
 
@@ -125,6 +129,8 @@ class PodWorker {
   handle(message: PodMessage): void {
     const byMs = this.#clockSteps.take();
     if (byMs !== 0) this.#dispatch({ kind: 'clock-stepped', byMs });
+    const isTrustedNow = this.#record.clockDoubt && !this.#services.clock.isInDoubt?.();
+    if (isTrustedNow) this.#dispatch({ kind: 'clock-trusted' });
     const forRecord = this.#route(message);
     if (forRecord) this.#dispatch(forRecord);
   }

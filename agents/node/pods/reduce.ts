@@ -95,16 +95,21 @@ export function initialRecord(
   {
     restartBackoff,
     adopted,
-  }: { readonly restartBackoff: RestartBackoffOptions; readonly adopted?: AdoptedPod | undefined },
+    isClockInDoubt = false,
+  }: {
+    readonly restartBackoff: RestartBackoffOptions;
+    readonly adopted?: AdoptedPod | undefined;
+    readonly isClockInDoubt?: boolean;
+  },
   nowMs: number,
 ): ReducedRecord {
   const startTime = pod.status?.startTime;
   // A static pod has no startTime, so fall back to the creation time of its sandbox.
   const stampMs = startTime ? Date.parse(startTime) : (adopted?.sandbox?.createdAtMs ?? nowMs);
-  const isStampWrong = stampMs > nowMs || (isClockSet(nowMs) && !isClockSet(stampMs));
   const empty: PodRecord = {
     pod,
-    startedAtMs: isStampWrong ? nowMs : stampMs,
+    startedAtMs: isClockInDoubt ? stampMs : plausibleStartMs(stampMs, nowMs),
+    ...(isClockInDoubt && { clockDoubt: { isStartLocal: !startTime } }),
     restartBackoff,
     lifecycle: { kind: 'active' },
     frozen: false,
@@ -195,6 +200,12 @@ function apply(step: PodStep, message: RecordMessage): void {
       }
       onContainersRelisted(step, message.containers);
       break;
+    case 'clock-trusted':
+      step.update({
+        startedAtMs: plausibleStartMs(step.record.startedAtMs, step.nowMs),
+        clockDoubt: undefined,
+      });
+      break;
     case 'clock-stepped':
       onClockStepped(step, message.byMs);
       break;
@@ -259,6 +270,12 @@ function onRuntimeReconnected(step: PodStep): void {
   skipStartBackoff(step, (reason) => reason === 'CreateContainerError');
 }
 
+/** Returns `stampMs`, or the present if the clock that wrote the stamp was ahead or not set. */
+function plausibleStartMs(stampMs: number, nowMs: number): number {
+  const isWrong = stampMs > nowMs || (isClockSet(nowMs) && !isClockSet(stampMs));
+  return isWrong ? nowMs : stampMs;
+}
+
 /**
  * Shifts the record's timers after a jump of the wall clock. The record holds wall time, like the
  * runtime and the API, so without the shift a jump would change the length of every wait.
@@ -267,8 +284,11 @@ function onClockStepped(step: PodStep, byMs: number): void {
   // Keep `startedAtMs` if the clock was already set when the pod started, unless that time is now
   // in the future. The jump may come from a suspend, and suspended time counts toward the pod's
   // deadline.
-  const { startedAtMs } = step.record;
-  if (!isClockSet(startedAtMs) || startedAtMs > step.nowMs) {
+  const { startedAtMs, clockDoubt } = step.record;
+  if (clockDoubt !== undefined) {
+    // A start that lies in the future after a step back is corrected when the doubt ends.
+    if (clockDoubt.isStartLocal) step.update({ startedAtMs: startedAtMs + Math.max(0, byMs) });
+  } else if (!isClockSet(startedAtMs) || startedAtMs > step.nowMs) {
     step.update({ startedAtMs: startedAtMs + byMs });
   }
   shiftLifecycleTimes(step, byMs);

@@ -121,6 +121,19 @@ t.test('kept logs: they expire, and then nothing is left to look after', async (
   t.same(await readdir(link), []);
 });
 
+t.test('kept logs: none expires while the time is in doubt', async (t) => {
+  const { link, ran, kept } = await setUp(t);
+  await ran({ pod: 'new', files: [noise(nowMs, 1)] });
+  let isInDoubt = true;
+  const ahead = Object.assign(new VirtualClock(nowMs + 3_600_000), { isInDoubt: () => isInDoubt });
+  const keeper = new Keeper({ clock: ahead, log }, { ...LIMITS, link, nodeName: 'a' });
+  await keeper.upkeep(never);
+  t.same(await kept(), ['new/0']);
+  isInDoubt = false;
+  await keeper.upkeep(never);
+  t.same(await kept(), []);
+});
+
 t.test('kept logs: they give way on their own disk, as far as needed', async (t) => {
   const { root, link, keeper, ran, kept } = await setUp(t, { bytesMax: 64 * 1024 * KIB });
   await ran({ namespace: 'quiet', pod: 'old', files: [noise(nowMs - 900, 1)] });

@@ -3,7 +3,7 @@
 import { rm } from 'node:fs/promises';
 import type { Client } from '../../../../src/client/types.ts';
 import type { PodPath } from '../../../../src/contracts/pod-paths.ts';
-import type { Clock } from '../../../../src/lib/clock.ts';
+import { type Clock, machineNowMs } from '../../../../src/lib/clock.ts';
 import { hasCode, messageOf, SkeinError } from '../../../../src/lib/errors.ts';
 import { formatRange, joinHostPort, ofFamily, parseRange } from '../../../../src/lib/ip.ts';
 import type { Logger } from '../../../../src/lib/logger.ts';
@@ -290,7 +290,8 @@ class Wireguard implements Encryption {
   async #updateKeys(peers: readonly Peer[]): Promise<void> {
     const { clock, identities, log } = this.#deps;
     const policy = {
-      nowMs: clock.nowMs(),
+      // The kernel dates handshakes by the machine's clock.
+      nowMs: machineNowMs(clock),
       keyAgeMsMax: this.#options.keyAgeMsMax,
       request: this.#annotation(ROTATE_ANNOTATION) ?? '',
       newKeyPair: () => deriveKeyPair(identities.secret),

@@ -143,7 +143,9 @@ export class PeerImages {
   async run(): Promise<void> {
     const { clock, stopping, log } = this.#deps;
     while (!stopping.aborted) {
-      const sweeps = [this.#blobs.sweep(), this.carried.sweep(CARRIED_KEPT_MS, CARRIED_KEPT_MS)];
+      const sweeps = clock.isInDoubt?.()
+        ? []
+        : [this.#blobs.sweep(), this.carried.sweep(CARRIED_KEPT_MS, CARRIED_KEPT_MS)];
       await Promise.all(sweeps).catch((error: unknown) => {
         log.warn({ error: messageOf(error) }, 'deleting expired image blobs failed');
       });

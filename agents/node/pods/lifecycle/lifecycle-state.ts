@@ -29,6 +29,9 @@ type LifecycleStep = ContainersStep & Step<'lifecycle' | 'disruption' | 'frozen'
 /** A force-deleted pod gets at most this grace period. */
 const FORCE_DELETE_GRACE_MS = 2_000;
 
+/** How often a pod with a deadline checks whether the node's clock is still in doubt. */
+const DOUBT_CHECK_MS = 2000;
+
 /** Starts terminating an active pod if it has a reason to. True if so. */
 export function maybeStopPod(step: LifecycleStep): boolean {
   const termination = terminationOf(step);
@@ -111,16 +114,25 @@ export function shiftLifecycleTimes(step: LifecycleStep, byMs: number): void {
 }
 
 function terminationOf(step: LifecycleStep): Termination | undefined {
-  const { pod, startedAtMs } = step.record;
+  const { pod } = step.record;
   if (pod.metadata.deletionTimestamp) return { cause: 'deleted' };
   // Another component, such as the pod garbage collector, set a terminal phase.
   if (terminalPhase(pod)) return reportedTermination(pod);
-  const seconds = pod.spec.activeDeadlineSeconds;
-  if (seconds !== undefined && step.isDue(startedAtMs + Number(seconds) * 1000)) {
+  if (isPastDeadline(step)) {
     const message = 'Pod was active on the node longer than the specified deadline';
     return { cause: 'failed', reason: 'DeadlineExceeded', message };
   }
   return hasCompleted(step.record) ? { cause: 'completed' } : undefined;
+}
+
+function isPastDeadline(step: LifecycleStep): boolean {
+  const { pod, startedAtMs, clockDoubt } = step.record;
+  const seconds = pod.spec.activeDeadlineSeconds;
+  if (seconds === undefined) return false;
+  // A time in the future is never due, but wakes the pod, which then sees whether the doubt is over.
+  return step.isDue(
+    clockDoubt ? step.nowMs + DOUBT_CHECK_MS : startedAtMs + Number(seconds) * 1000,
+  );
 }
 
 function reportedTermination({ status }: Pod): Termination {

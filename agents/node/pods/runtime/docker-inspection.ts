@@ -1,6 +1,7 @@
 /** Translates Docker's description of a container. Pure. */
 
 import type Docker from 'dockerode';
+import { type Clock, fromMachineMs } from '../../../../src/lib/clock.ts';
 import type { ContainerInspection, RuntimeContainerState } from '../ports.ts';
 import type { BindOptions } from './docker-request.ts';
 
@@ -10,11 +11,16 @@ export function stateOf(state: string): RuntimeContainerState {
   return state === 'created' ? 'created' : 'exited';
 }
 
-/** From the response to GET /containers/{id}/json. */
-export function inspectionOf(info: Docker.ContainerInspectInfo): ContainerInspection {
+/**
+ * From the response to GET /containers/{id}/json. The start and the end are converted to the time of
+ * `clock`. The creation time is not, since it orders containers and their log entries.
+ */
+export function inspectionOf(info: Docker.ContainerInspectInfo, clock: Clock): ContainerInspection {
   const { State, Config, HostConfig } = info;
-  const startedAtMs = timeMs(State.StartedAt);
-  const finishedAtMs = timeMs(State.FinishedAt);
+  // 0 stands for "not yet", and must stay 0.
+  const converted = (stampMs: number) => stampMs && fromMachineMs(clock, stampMs);
+  const startedAtMs = converted(timeMs(State.StartedAt));
+  const finishedAtMs = converted(timeMs(State.FinishedAt));
   return {
     id: info.Id,
     labels: Config.Labels ?? {},

@@ -215,7 +215,7 @@ class DockerRuntime implements ContainerRuntime {
 
   async inspect(id: string, signal: AbortSignal): Promise<ContainerInspection | undefined> {
     const info = await this.#inspect(id, signal);
-    return info && inspectionOf(info);
+    return info && inspectionOf(info, this.#clock);
   }
 
   async seLinuxLabels(id: string, signal: AbortSignal): Promise<SeLinuxLabels | undefined> {

@@ -46,6 +46,8 @@ export type RecordMessage =
     }
   /** The wall clock was set forward or back. */
   | { readonly kind: 'clock-stepped'; readonly byMs: number }
+  /** The node's clock is no longer in doubt. */
+  | { readonly kind: 'clock-trusted' }
   | { readonly kind: 'held-down'; readonly isHeldDown: boolean }
   | { readonly kind: 'pod-resized'; readonly failure?: string }
   | LifecycleMessage

@@ -12,6 +12,11 @@ export type PodRecord = {
   readonly resizePending?: ResizePending | undefined;
   /** For status.startTime. */
   readonly startedAtMs: number;
+  /**
+   * Present while the node's clock is in doubt, during which the pod's deadline is not enforced.
+   * `isStartLocal`: `startedAtMs` is by that clock, and not from the pod's status.
+   */
+  readonly clockDoubt?: { readonly isStartLocal: boolean } | undefined;
   /** The node's CrashLoopBackOff settings. */
   readonly restartBackoff: RestartBackoffOptions;
 

@@ -81,7 +81,9 @@ export class Keeper {
     const ledger = this.#ledger;
     return this.#locked('ledger', async () => {
       await ledger.refresh();
-      const expiredMs = this.#clock.nowMs() - ageMsMax;
+      // An age limit of 0 turns keeping off, whatever the time is.
+      const isAgeKnown = ageMsMax === 0 || !this.#clock.isInDoubt?.();
+      const expiredMs = isAgeKnown ? this.#clock.nowMs() - ageMsMax : 0;
       await ledger.drop(ledger.files().filter(({ endedAtMs }) => endedAtMs < expiredMs));
       const { waiting = [], settled = [] } = Object.groupBy(ledger.files(), (file) => file.state);
       await ledger.drop(decideDrops(settled, bytesMax));

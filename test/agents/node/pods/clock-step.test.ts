@@ -1,8 +1,10 @@
-/** A step of the wall clock does not change the duration of backoffs and grace periods. */
+/** A wrong wall clock does not change the duration of backoffs, grace periods and deadlines. */
 
-import t from 'tap';
+import t, { type Test } from 'tap';
 import { ClockSteps } from '../../../../agents/node/pods/common/deadlines.ts';
 import type { PodRecord } from '../../../../agents/node/pods/state/record.ts';
+import { type Clock, systemClock } from '../../../../src/lib/clock.ts';
+import { isReady } from './support/cluster.ts';
 import {
   exited,
   NOW,
@@ -14,6 +16,7 @@ import {
   syncOnce,
   withPhase,
 } from './support/records.ts';
+import { sleeper, world } from './support/world.ts';
 
 const DAY = 86_400_000;
 const waiting = (reason: string) =>
@@ -108,4 +111,77 @@ t.test('clock: a step is reported once, and drift is not reported', async (t) =>
   clock.wall -= DAY;
   t.equal(steps.take(), -DAY - 10);
   t.equal(steps.take(), 0);
+});
+
+/** A node whose clock is wrong and in doubt between `doubt` and `correct`. */
+async function nodeWithDoubt(t: Test) {
+  let errorMs: number | undefined;
+  const clock: Clock = {
+    ...systemClock,
+    nowMs: () => Date.now() + (errorMs ?? 0),
+    isInDoubt: () => errorMs !== undefined,
+  };
+  const { node } = await world(t, { clock });
+  const setDeadline = (activeDeadlineSeconds: number) =>
+    node.client.patch(
+      'Pod',
+      { namespace: 'default', name: 'p' },
+      { type: 'merge', body: { spec: { activeDeadlineSeconds } } },
+    );
+  return {
+    node,
+    setDeadline,
+    doubt: (byMs: number) => {
+      errorMs = byMs;
+    },
+    correct: () => {
+      errorMs = undefined;
+    },
+    /** Shortens the deadline, and resolves with the pod once the agent has acted on that. */
+    async seenWith(seconds: number) {
+      const { generation } = (await setDeadline(seconds)).metadata;
+      return node.podUntil('p', 'is seen', (one) => one?.status?.observedGeneration === generation);
+    },
+  };
+}
+
+const WITH_DEADLINE = { containers: [sleeper], activeDeadlineSeconds: 3600 };
+
+for (const byMs of [DAY, -DAY]) {
+  t.test(`clock: a restart with a clock that is off by ${byMs} ms fails no pod`, async (t) => {
+    const { node, doubt, correct, seenWith, setDeadline } = await nodeWithDoubt(t);
+    await node.run('p', WITH_DEADLINE);
+    const startTime = (await node.podUntil('p', 'is ready', isReady))?.status?.startTime;
+    await node.restartAgent({}, () => doubt(byMs));
+    t.has((await seenWith(3000))?.status, { phase: 'Running', startTime });
+    correct();
+    t.has((await seenWith(2000))?.status, { phase: 'Running', startTime });
+    await setDeadline(1);
+    await node.podUntil('p', 'fails', (one) => one?.status?.reason === 'DeadlineExceeded');
+  });
+
+  t.test(`clock: a start by a clock that is off by ${byMs} ms is corrected too`, async (t) => {
+    const { node, doubt, correct, seenWith } = await nodeWithDoubt(t);
+    doubt(byMs);
+    await node.run('p', WITH_DEADLINE);
+    await node.podUntil('p', 'is ready', isReady);
+    correct();
+    const { phase, startTime = '' } = (await seenWith(3000))?.status ?? {};
+    t.equal(phase, 'Running');
+    t.ok(Math.abs(Date.parse(startTime) - Date.now()) < DAY / 24, startTime);
+  });
+}
+
+t.test('clock: a pod whose deadline has passed fails by itself when the doubt ends', async (t) => {
+  const { node, doubt, correct } = await nodeWithDoubt(t);
+  doubt(0);
+  await node.run('p', {
+    ...WITH_DEADLINE,
+    activeDeadlineSeconds: 1,
+    automountServiceAccountToken: false,
+  });
+  await node.podUntil('p', 'is ready', isReady);
+  correct();
+  const ended = await node.podUntil('p', 'fails', (one) => one?.status?.phase === 'Failed');
+  t.equal(ended?.status?.reason, 'DeadlineExceeded');
 });

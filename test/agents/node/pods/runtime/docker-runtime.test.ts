@@ -5,6 +5,7 @@ import { tmpdir } from 'node:os';
 import { inspect } from 'node:util';
 import t, { type Test } from 'tap';
 import { createDockerRuntime } from '../../../../../agents/node/pods/runtime/docker-runtime.ts';
+import { systemClock } from '../../../../../src/lib/clock.ts';
 
 const STARTED = 'http.client.request.start';
 
@@ -91,3 +92,32 @@ t.test('docker: after a broken import, the sandbox image decides', async (t) => 
   await t.resolves(ensure());
   t.equal(imports, 2);
 });
+
+t.test(
+  "docker: a container's times are converted from a machine clock that is wrong",
+  async (t) => {
+    const nowMs = Date.UTC(2027, 0, 1, 12);
+    const State = {
+      Status: 'running',
+      StartedAt: '2027-01-01T09:59:00Z',
+      FinishedAt: '0001-01-01T00:00:00Z',
+    };
+    const socketPath = await startDaemon(t, (_request, response) => {
+      const info = {
+        Id: 'c1',
+        Name: '/c1',
+        Created: State.StartedAt,
+        State,
+        Config: {},
+        HostConfig: {},
+      };
+      response.writeHead(200, { 'Content-Type': 'application/json' }).end(JSON.stringify(info));
+    });
+    const clock = { ...systemClock, nowMs: () => nowMs, correctionMs: () => 2 * 3_600_000 };
+    const runtime = createDockerRuntime({ socketPath, clock });
+    t.has(await runtime.inspect('c1', new AbortController().signal), {
+      startedAtMs: nowMs - 60_000,
+      finishedAtMs: 0,
+    });
+  },
+);
