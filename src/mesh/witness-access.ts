@@ -17,7 +17,7 @@ const OPEN_PREFIXES = [
   'witness.',
   'mesh.',
 ];
-const OPEN_BOTH_WAYS = ['consensus.levels'];
+const OPEN_BOTH_WAYS = ['consensus.levels', 'node.clock'];
 /**
  * Only replicas may call these methods. With `consensus.control` a witness could change the set of
  * voters.

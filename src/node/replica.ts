@@ -17,6 +17,7 @@ import { startStateCheck } from '../membership/integrity/state-check.ts';
 import { startMembership } from '../membership/joining/membership.ts';
 import { removeWitness } from '../membership/removal.ts';
 import { serveWitnesses } from '../membership/witnesses.ts';
+import { serveClocks, withAgreedClock } from './clocks.ts';
 import { type ClusterCore, openCluster } from './cluster-core.ts';
 import type { ConsensusThread } from './consensus-thread.ts';
 import type { NodeRole, RunningParts, Shared, Starting } from './context.ts';
@@ -34,7 +35,8 @@ export function replicaRole(thread: ConsensusThread): NodeRole {
   return { beats, releaseHeaps, start: (starting) => startReplica(starting, thread) };
 }
 
-async function startReplica(starting: Starting, thread: ConsensusThread): Promise<RunningParts> {
+async function startReplica(bare: Starting, thread: ConsensusThread): Promise<RunningParts> {
+  const starting = withAgreedClock(bare);
   const { config, paths, shared, stops, signal, begin, given, token, onRemoved, onFatal } =
     starting;
   const { clock, random, log, metrics } = shared;
@@ -58,6 +60,8 @@ async function startReplica(starting: Starting, thread: ConsensusThread): Promis
   stops.add('mesh', () => core.mesh.stop());
   stops.add('consensus', () => core.consensus.stop());
   stops.add('disk space', async () => core.freeSpace.stop());
+  const context = { ...starting, core };
+  const clocks = serveClocks(context, clock);
   const endIdleMemory = keepIdleMemoryLow({
     clock,
     log,
@@ -90,7 +94,7 @@ async function startReplica(starting: Starting, thread: ConsensusThread): Promis
   checkApiAddress(core, config);
   if (starting.simulation === undefined) await recordHostChanges(config, core.cluster);
   return {
-    ...(await startServices({ ...starting, core }, features)),
+    ...(await startServices(context, features, clocks)),
     detectedAddresses: core.detectedAddresses,
     transferLeadership: () => transferLeadership(core, shared),
   };

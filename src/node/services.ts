@@ -49,6 +49,7 @@ import { ownOutdatedSnapshots, startSnapshots } from './agents/snapshots-agent.t
 import { startAgents } from './agents/start-agents.ts';
 import { serveWorkerImages } from './agents/worker-images.ts';
 import { Autonomy } from './autonomy/autonomy.ts';
+import { compareReplicaClocks, type NodeClocks } from './clocks.ts';
 import type { NodeContext } from './context.ts';
 import { type ControlComponents, controlRoutes } from './control/control-routes.ts';
 import { NodeHealthChecks } from './control/health.ts';
@@ -80,6 +81,7 @@ const NO_LINES = { quotes: [], unasked: [] };
 export async function startServices(
   context: NodeContext,
   features: ReplicaFeatures,
+  clocks: NodeClocks,
 ): Promise<Services> {
   const { core, config, shared, stops, signal, begin } = context;
   const { mesh, store, consensus, keyring, votersFreeSpace } = core;
@@ -107,6 +109,8 @@ export async function startServices(
   stops.add('actors', () => actors.shutdown());
   const images = startClusterImages(context);
   const gateway = openGateway(context, local);
+  compareReplicaClocks(context, clocks, gateway);
+  const { comparison } = clocks;
   serveWorkerImages({ mesh, clock, gateway, images });
   const split = watchSplit(context);
   const { created, health, ...forFeatures } = await createAgents(context, {
@@ -157,6 +161,7 @@ export async function startServices(
   };
   const featureParts: ReplicaParts[] = features.extensions.map((one) => one.start?.(host) ?? {});
   health.addWarnings({ access: () => local.components.followed.problem() });
+  health.addWarnings({ clock: () => comparison.othersProblem() });
   health.addWarnings(merged(featureParts.map(({ problems }) => problems)));
   const leases = connectNodeLeases({ ...core, clock, log }, config.nodeLeaseDurationSeconds);
   const openSite = featureParts.find((parts) => parts.openSite)?.openSite;
@@ -199,6 +204,7 @@ export async function startServices(
   );
   stops.add('liveness', async () => liveness.stop());
   startControllers(context, {
+    comparison,
     features,
     featureParts,
     leaseRequests: leases.requests,
@@ -217,6 +223,7 @@ export async function startServices(
     ...(await startSnapshots(context, { actors, client })),
     ...diagnostics.controlRoutes,
     ...merged(featureParts.map(({ controlRoutes }) => controlRoutes)),
+    'GET /clocks': () => comparison.compare(),
     'DELETE /lost-writes': async () => ({ dismissed: await dismissLostWrites(store) }),
   };
   const controlled = { actors, secrets, rotation, images, client, health: () => health.report() };

@@ -16,6 +16,9 @@ import { backoffMs } from '../lib/backoff.ts';
 import { hasCode, messageOf, SkeinError } from '../lib/errors.ts';
 import { exists, ifMissing } from '../lib/missing-files.ts';
 import { VERSION } from '../lib/version.ts';
+import { AgreedClock } from '../membership/clocks/agreed-clock.ts';
+import { ClockComparison } from '../membership/clocks/clock-comparison.ts';
+import { compareAsWitness } from '../membership/clocks/start-comparing.ts';
 import { decideSuperseded } from '../membership/joining/superseded.ts';
 import { forwardSplitQuestions } from '../membership/split/protocol.ts';
 import {
@@ -161,8 +164,24 @@ export class SiteRun {
     // Record that the log exists before any peer is admitted, and so before this witness votes or
     // acknowledges an entry.
     if (!settled && (await hasLog(log))) await saved.save({ settled: true });
+    this.#compareClocks();
     this.#admit();
     void this.#announce();
+  }
+
+  #compareClocks(): void {
+    const { clock, logger: log } = this.#components;
+    const mesh = this.#mesh;
+    // Asking the kernel would load a native addon, which a witness otherwise does without.
+    const isSynchronized = () => false;
+    const comparison = new ClockComparison({
+      clock: new AgreedClock(clock),
+      mesh,
+      log,
+      isSynchronized,
+    });
+    this.#stopping.signal.addEventListener('abort', () => comparison.stop());
+    compareAsWitness(comparison, mesh);
   }
 
   #serve(): void {

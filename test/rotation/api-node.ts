@@ -129,6 +129,7 @@ async function startServices(context: NodeContext): Promise<Client> {
     authorizer,
     features: { kinds: {}, roles: OF_FEATURES.roles },
     featureParts: [],
+    comparison: { compareIfInDoubt: async () => {} },
   });
   const diagnostics = { checkForWorker: () => Promise.reject(new Error('it has no diagnostics')) };
   serveWorkerRequests(context, { gateway, api, diagnostics }, serveJoining(context, client));

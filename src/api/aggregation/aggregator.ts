@@ -41,7 +41,7 @@ export class Aggregator {
       }
       return derived.identity;
     };
-    this.#components = { ...components, agent: new WebhookAgent(), frontProxy };
+    this.#components = { ...components, agent: new WebhookAgent(components.clock), frontProxy };
     const groups = allGroups(new KindCatalog(fixedKinds(components.kinds)));
     this.#builtIn = new Set(
       groups.flatMap(({ group, versions }) => versions.map((version) => `${version}.${group}`)),

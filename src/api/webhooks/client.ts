@@ -43,7 +43,8 @@ type Destination = {
 /** Maximum size of a response: the objects of one request, with some reserve. */
 const ANSWER_BYTES_MAX = 16 * 1024 * 1024;
 const HTTPS_PORT = 443;
-const agent = new WebhookAgent();
+/** The kept connections of each node, by the clock that has verified their certificates. */
+const agents = new WeakMap<Clock, WebhookAgent>();
 
 /** The JSON response of the webhook. Rejects with a message for every kind of failure. */
 export async function callWebhook(
@@ -59,7 +60,8 @@ export async function callWebhook(
   const timer = components.clock.after(timeoutMs, () => ended.abort(expired));
   const signals = signal === undefined ? [ended.signal] : [ended.signal, signal];
   try {
-    return parseJson(await post(destination, address.caBundle, body, AbortSignal.any(signals)));
+    const through = { agent: agentOf(components.clock), caBundle: address.caBundle };
+    return parseJson(await post(destination, through, body, AbortSignal.any(signals)));
   } catch (error) {
     const reason = ended.signal.aborted ? expired : error;
     throw new Error(`Post "${destination.url.href}": ${messageOf(reason)}`, { cause: error });
@@ -81,9 +83,15 @@ function destinationOf(
   };
 }
 
+function agentOf(clock: Clock): WebhookAgent {
+  const agent = agents.get(clock) ?? new WebhookAgent(clock);
+  agents.set(clock, agent);
+  return agent;
+}
+
 function post(
   { url, servername }: Destination,
-  caBundle: string | undefined,
+  { agent, caBundle }: { readonly agent: WebhookAgent; readonly caBundle: string | undefined },
   body: object,
   signal: AbortSignal,
 ): Promise<string> {

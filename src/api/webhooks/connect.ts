@@ -4,7 +4,7 @@ import type { X509Certificate } from 'node:crypto';
 import { Agent, type RequestOptions } from 'node:https';
 import type { Duplex } from 'node:stream';
 import { type ConnectionOptions, connect, type TLSSocket } from 'node:tls';
-import { systemClock } from '../../lib/clock.ts';
+import type { Clock } from '../../lib/clock.ts';
 import { chainFault, hostFault } from './verify-chain.ts';
 
 /** Maximum timeout of a webhook. */
@@ -19,21 +19,24 @@ type Created = (error: Error | null, stream: Duplex) => void;
  * verifies the chain with those of the machine. A request gets only a connection that is verified.
  */
 export class WebhookAgent extends Agent {
-  constructor() {
+  readonly #clock: Clock;
+
+  constructor(clock: Clock) {
     // Disable TLS session resumption: every connection must be verified, and a resumed session
     // presents no certificate.
     super({ keepAlive: true, maxCachedSessions: 0 });
+    this.#clock = clock;
   }
 
   override createConnection(options: RequestOptions, created?: Created): undefined {
     const answer = created as (error: Error | null, stream?: Duplex) => void;
     // `path` is the URL's path in a request, but a Unix socket in connection options.
     const { path: _path, ...place } = options as ConnectionOptions;
-    connectVerified(place).then((socket) => answer(null, socket), answer);
+    connectVerified(place, this.#clock).then((socket) => answer(null, socket), answer);
   }
 }
 
-async function connectVerified(options: ConnectionOptions): Promise<TLSSocket> {
+async function connectVerified(options: ConnectionOptions, clock: Clock): Promise<TLSSocket> {
   const socket = await tlsHandshake({
     ...options,
     allowPartialTrustChain: Boolean(options.ca),
@@ -42,7 +45,10 @@ async function connectVerified(options: ConnectionOptions): Promise<TLSSocket> {
     checkServerIdentity: () => undefined,
   });
   try {
-    const fault = options.rejectUnauthorized === false ? undefined : serverFault(socket, options);
+    const fault =
+      options.rejectUnauthorized === false
+        ? undefined
+        : serverFault(socket, options, clock.nowMs());
     if (fault === undefined) return socket;
     throw new Error(`tls: failed to verify certificate: x509: ${fault}`);
   } catch (error) {
@@ -68,7 +74,11 @@ function tlsHandshake(options: ConnectionOptions): Promise<TLSSocket> {
 }
 
 /** Why the server is not to be trusted; undefined if it is. */
-function serverFault(socket: TLSSocket, options: ConnectionOptions): string | undefined {
+function serverFault(
+  socket: TLSSocket,
+  options: ConnectionOptions,
+  nowMs: number,
+): string | undefined {
   const sent: X509Certificate[] = [];
   // `issuerCertificate` is merely the next one that the server has sent.
   let next = socket.getPeerX509Certificate();
@@ -81,7 +91,7 @@ function serverFault(socket: TLSSocket, options: ConnectionOptions): string | un
   if (misnamed !== undefined) return misnamed;
   const { authorized: isTrustedByOpenSsl, authorizationError } = socket;
   if (options.ca) {
-    const [bundle, nowMs] = [String(options.ca), systemClock.nowMs()];
+    const bundle = String(options.ca);
     return chainFault(leaf, intermediates, { bundle, nowMs, isTrustedByOpenSsl });
   }
   return isTrustedByOpenSsl

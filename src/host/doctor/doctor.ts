@@ -7,6 +7,7 @@ import type { MemberClock, MemberStatus, NodeStatusReport } from '../../control/
 import { dataPaths, readNodeFile } from '../../data-directory/data-dir.ts';
 import { messageOf } from '../../lib/errors.ts';
 import { familyOf } from '../../lib/ip.ts';
+import { isClockSynchronized } from '../../lib/linux/clock-sync.ts';
 import { removedError } from '../../membership/removal.ts';
 import { guardedRanges, rangesOfNewCluster } from '../../membership/site-overlaps.ts';
 import type { ManifestStatus } from '../../resources/manifest.ts';
@@ -27,7 +28,7 @@ import {
 } from './finding.ts';
 import { checkFirewall } from './firewall-checks.ts';
 import { checkKernel } from './kernel-checks.ts';
-import { checkCgroups, checkDisk, evaluateClock, isClockSynchronized } from './machine-checks.ts';
+import { checkCgroups, checkDisk, evaluateClock } from './machine-checks.ts';
 import {
   checkFreePorts,
   checkNames,

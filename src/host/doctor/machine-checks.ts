@@ -6,7 +6,6 @@ import { open, readFile, statfs } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import type { MemberClock } from '../../control/types.ts';
 import { messageOf } from '../../lib/errors.ts';
-import { koffi } from '../../lib/linux/ffi.ts';
 import { installCommand } from '../../lib/linux/packages.ts';
 import type { NodeConfig } from '../../settings/settings.ts';
 import { type Finding, failure, isRoot, notTried, orElse, warning } from './finding.ts';
@@ -21,8 +20,6 @@ export type DiskFacts = {
 };
 
 const CONTROLLERS = ['cpu', 'memory', 'pids'];
-const TIME_ERROR = 5;
-const TIMEX_BYTES = 256;
 const SKEW_MS_MAX = 1000;
 const TMPFS_MAGIC = 0x01021994;
 const O_TMPFILE = 0o20000000 | constants.O_DIRECTORY;
@@ -72,12 +69,6 @@ function tryCgroups(hierarchies: readonly string[]): Finding[] {
     }
   }
   return [];
-}
-
-/** Reads the kernel's NTP state; adjtimex(2) with modes 0 changes nothing. */
-export function isClockSynchronized(): boolean {
-  const adjtimex = koffi.load('libc.so.6').func('int adjtimex(void *timex)');
-  return ![TIME_ERROR, -1].includes(adjtimex(Buffer.alloc(TIMEX_BYTES)));
 }
 
 /**

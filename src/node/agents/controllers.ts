@@ -22,6 +22,7 @@ import type { ReplicaParts } from '../../extension/feature.ts';
 import type { ReplicaFeatures } from '../../extension/load.ts';
 import { OrderSender } from '../../extension/orders/sender.ts';
 import { nthAddress } from '../../lib/ip.ts';
+import type { ClockComparison } from '../../membership/clocks/clock-comparison.ts';
 import { clusterAddressesOf, followClusterAddresses } from '../../membership/cluster-addresses.ts';
 import { probeHost } from '../../membership/heartbeats.ts';
 import { nodeRoles } from '../../membership/node-roles.ts';
@@ -34,6 +35,7 @@ export type ControllerComponents = {
   readonly actors: ActorSystem;
   readonly aggregator: Aggregator;
   readonly client: Client;
+  readonly comparison: Pick<ClockComparison, 'compareIfInDoubt'>;
   readonly authorizer: Authorizer;
   readonly features: Pick<ReplicaFeatures, 'kinds' | 'roles'>;
   readonly featureParts: readonly ReplicaParts[];
@@ -57,7 +59,10 @@ export function startControllers(
   const host = createSingletonHost({
     system: actors,
     onLeadership: (listener) => consensus.onLeadership(listener),
-    claimFence: (fence, term) => store.claimFence(fence, term),
+    // A node that has just started may have a wrong clock, by which no controller may decide.
+    async claimFence(fence, term) {
+      await Promise.all([store.claimFence(fence, term), components.comparison.compareIfInDoubt()]);
+    },
     fence: CLUSTER_FENCE,
     clock,
     random,
@@ -70,7 +75,7 @@ export function startControllers(
       bundle: () => trustBundle(keyring.keys),
       onChange: (listener) => keyring.onChange(listener),
     },
-    certificateSigner: certificateSigner(() => keyring.trusted[0], authorizer),
+    certificateSigner: certificateSigner(() => keyring.trusted[0], authorizer, clock),
     usage,
     customMetrics: components.customMetrics,
     featureRoles: features.roles,

@@ -23,7 +23,6 @@ import {
   tokenDeletions,
 } from '../../membership/joining/join-tokens.ts';
 import { requestLeave } from '../../membership/leaving.ts';
-import { serveClocks } from '../../membership/member-clocks.ts';
 import { readMembers } from '../../membership/members.ts';
 import { addPodRange } from '../../membership/pod-ranges.ts';
 import { removeNode } from '../../membership/removal.ts';
@@ -86,11 +85,12 @@ export function controlRoutes(components: ControlComponents): ControlRoutes {
   return {
     'GET /status': () =>
       withWorkers(reportStatus(core, config, { version, health: health() }), store),
-    'GET /kubeconfig': async () => ({ kubeconfig: await clusterKubeconfig(core, config) }),
-    'POST /kubeconfig': async ({ server }) => ({
-      kubeconfig: await clusterKubeconfig(core, config, String(server)),
+    'GET /kubeconfig': async () => ({
+      kubeconfig: await clusterKubeconfig(core, config, { clock }),
     }),
-    'GET /clocks': serveClocks(core, clock),
+    'POST /kubeconfig': async ({ server }) => ({
+      kubeconfig: await clusterKubeconfig(core, config, { clock, server: String(server) }),
+    }),
     'GET /manifests': () =>
       manifestsOf(client)
         .list()

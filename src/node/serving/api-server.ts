@@ -42,6 +42,7 @@ export type NodeApi = {
   readonly server: Listener;
   /** The keys of the first serving certificate. */
   readonly firstKeys: ClusterKeys;
+  readonly firstIssuedAtMs: number;
   /** Uses a fresh serving certificate for new connections. */
   renewCertificate(): Promise<void>;
 };
@@ -56,20 +57,21 @@ export async function startApi(
 ): Promise<NodeApi> {
   const leads = () => core.consensus.status().role === 'leader';
   const components = { ...local.components, ...sources, leads };
-  const { cluster, keyring, store, log, nodeAddresses } = components;
+  const { cluster, keyring, store, clock, log, nodeAddresses } = components;
   const { keys, tokens, permissions, verbs, kinds } = local;
   const { authenticator, gate, proxyPems } = await openAuthentication(
     { ...components, keys, tokens },
     config,
   );
   const apiName = `kubernetes.default.svc.${config.clusterDomain}`;
+  const names = () => [
+    ...nodeAddresses,
+    apiName,
+    `*.${SITES_DOMAIN}`,
+    ...certificateNames(store, config),
+  ];
   const issueTls = async () => ({
-    ...(await servingCertificate({ ...cluster, ...keyring.keys }, [
-      ...nodeAddresses,
-      apiName,
-      `*.${SITES_DOMAIN}`,
-      ...certificateNames(store, config),
-    ])),
+    ...(await servingCertificate({ ...cluster, ...keyring.keys }, names(), clock)),
     authorityPems: [...keyring.authorityPems, ...proxyPems],
   });
   const authorities = () => {
@@ -79,7 +81,7 @@ export async function startApi(
   const aggregator = new Aggregator({ ...components, kinds: allKinds, authorities, logger: log });
   const common = { ...components, verbs, authenticator, authorizer: permissions.authorizer };
   const served = { ...common, kinds, aggregator, builtInMetrics: new BuiltInMetrics(components) };
-  const firstKeys = keyring.keys;
+  const [firstKeys, firstIssuedAtMs] = [keyring.keys, clock.nowMs()];
   const listening = { host: listenAddress(config, nodeAddresses), tls: await issueTls() };
   const server = createApiServer(
     {
@@ -122,6 +124,7 @@ export async function startApi(
     workerKubelets,
     server,
     firstKeys,
+    firstIssuedAtMs,
     async renewCertificate() {
       const tls = await issueTls();
       for (const listener of listeners) listener.renew(tls);

@@ -29,9 +29,15 @@ export const CHECK_MS = 60_000;
 export const isRenewalDue = (madeAtMs: number, nowMs: number): boolean =>
   nowMs < madeAtMs || nowMs - madeAtMs >= RENEW_AFTER_MS;
 
-/** Starts renewing; returns the function that stops it. */
-export function startRenewal({ clock, log, renew }: RenewalComponents): () => void {
-  let madeAtMs = clock.nowMs();
+/**
+ * Starts renewing; returns the function that stops it. `firstMadeAtMs` is when the present
+ * certificates were issued, which matters if the clock has been corrected since. Default: now.
+ */
+export function startRenewal(
+  { clock, log, renew }: RenewalComponents,
+  firstMadeAtMs = clock.nowMs(),
+): () => void {
+  let madeAtMs = firstMadeAtMs;
   let timer: Timer;
   let stopped = false;
   const check = async (): Promise<void> => {

@@ -87,10 +87,12 @@ function validity(clock: Clock, ifUnsetMs: number): IssueOptions {
 export function certificateSigner(
   signing: () => AuthorityFile,
   authorizer: Authorizer,
+  clock: Clock = systemClock,
 ): CertificateSigner {
   return {
     read: readCertificateRequest,
-    sign: (pem, options) => signCertificateRequest(authorityOf(signing()), pem, options),
+    sign: (pem, options) =>
+      signCertificateRequest(authorityOf(signing()), pem, { ...options, clock }),
     permits: ({ username = '', uid, groups = [], extra = {} }, subresource) =>
       isAllowed(authorizer, {
         user: { name: username, ...(uid && { uid }), groups, extra },

@@ -35,7 +35,7 @@ type Core = Pick<ClusterCore, 'cluster' | 'keyring' | 'store' | 'nodeAddresses'>
 
 export type NamesComponents = {
   readonly core: Core;
-  readonly api: Pick<NodeApi, 'renewCertificate' | 'firstKeys'>;
+  readonly api: Pick<NodeApi, 'renewCertificate' | 'firstKeys' | 'firstIssuedAtMs'>;
   readonly client: Client;
   readonly clock: Clock;
   readonly random: Random;
@@ -58,7 +58,7 @@ const CLOCK_NOT_SET =
 export function clusterKubeconfig(
   core: Core,
   config: NodeConfig,
-  server?: string,
+  { clock, server }: { readonly clock: Clock; readonly server?: string },
 ): Promise<string> {
   const { clusterName, endpoint } = readApiNames(core.store);
   const host = endpoint ? joinHostPort(endpoint.address, endpoint.port) : apiEndpoint(config);
@@ -68,6 +68,7 @@ export function clusterKubeconfig(
     ({ api }) => api === URL.parse(server ?? '')?.host,
   );
   return adminKubeconfig({ ...core.cluster, ...core.keyring.keys }, server ?? `https://${host}`, {
+    clock,
     ...(clusterName && { clusterName }),
     ...(isOfWorker && { serverName: 'kubernetes' }),
   });
@@ -85,7 +86,8 @@ export async function keepCertificatesFresh(
   const { store, keyring } = core;
   // admin.kubeconfig points at this node itself, so that it also works without a quorum.
   const writeKubeconfig = async () => {
-    const text = await clusterKubeconfig(core, config, `https://${apiEndpoint(config)}`);
+    const server = `https://${apiEndpoint(config)}`;
+    const text = await clusterKubeconfig(core, config, { clock, server });
     await writePrivateFile(dataPaths(config.dataDir).adminKubeconfig, text);
   };
   await writeKubeconfig();
@@ -106,7 +108,7 @@ export async function keepCertificatesFresh(
     return writeApiNames(store, given);
   };
   const stop = new AbortController();
-  const issue = () => clusterKubeconfig(core, config);
+  const issue = () => clusterKubeconfig(core, config, { clock });
   const reconciler = runReconciler({
     client,
     clock,
@@ -137,7 +139,10 @@ export async function keepCertificatesFresh(
   };
   const unfollowKeys = keyring.onChange(onKeys);
   if (issuedWith !== keyring.keys) onKeys();
-  const endRenewal = startRenewal({ clock, log, renew: () => renew().then(renewUsers) });
+  const endRenewal = startRenewal(
+    { clock, log, renew: () => renew().then(renewUsers) },
+    api.firstIssuedAtMs,
+  );
   return {
     issuedAt: () => stageOf(issuedWith),
     async stop() {

@@ -74,11 +74,11 @@ export class WorkerKubelets {
   }
 
   async #issue(worker: WorkerRecord): Promise<ListenerOptions['tls']> {
-    const { cluster, keyring, proxyPems = [] } = this.#components;
+    const { cluster, keyring, clock, proxyPems = [] } = this.#components;
     const { keys, authorityPems } = keyring;
     const file = { ...cluster, ...keys, node: worker.node };
     return {
-      ...(await servingCertificate(file, addressesOfMember(worker).addresses)),
+      ...(await servingCertificate(file, addressesOfMember(worker).addresses, clock)),
       authorityPems: [...authorityPems, ...proxyPems],
     };
   }

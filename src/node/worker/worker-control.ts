@@ -3,7 +3,7 @@
 import { readdir } from 'node:fs/promises';
 import type { ActorSystem } from '../../actors/types.ts';
 import { type ControlRoutes, ControlUpload } from '../../control/server.ts';
-import type { MemberClock, MemberStatus, NodeStatusReport } from '../../control/types.ts';
+import type { MemberStatus, NodeStatusReport } from '../../control/types.ts';
 import { onlyOnReplicas } from '../../data-directory/data-dir.ts';
 import type { Clock } from '../../lib/clock.ts';
 import { SkeinError } from '../../lib/errors.ts';
@@ -56,12 +56,6 @@ export function workerRoutes(components: WorkerControlComponents): ControlRoutes
     'GET /actors': () => actors.tree(),
     'GET /workers': () => readWorkers(core.store).map((one) => ofWorker(core.store, one, false)),
     'GET /manifests': () => skippedManifests(config),
-    'GET /clocks': async (): Promise<MemberClock[]> => {
-      const sentMs = clock.nowMs();
-      const home = await askHome(core);
-      if (home === undefined) return [];
-      return [{ node: home.report.node, aheadMs: home.nowMs - (sentMs + clock.nowMs()) / 2 }];
-    },
     'GET /leave': async () => ({ risk: await volumesAtRisk({ ...core, clock }, config.nodeName) }),
     'POST /leave': async () => {
       await core.uplink.request(LEAVE_METHOD, null, { deadlineMs: LEAVE_DEADLINE_MS });

@@ -45,6 +45,7 @@ import { membersPort } from '../agents/members-port.ts';
 import { openPodPorts } from '../agents/pod-ports.ts';
 import { startAgents } from '../agents/start-agents.ts';
 import { Autonomy } from '../autonomy/autonomy.ts';
+import { compareWorkerClocks, serveClocks, withAgreedClock } from '../clocks.ts';
 import type { NodeContext, NodeRole, RunningParts, Starting } from '../context.ts';
 import { agentFindings, type HealthSources, readinessOf } from '../control/agent-health.ts';
 import { startOwnProbes } from '../own-probes.ts';
@@ -72,9 +73,10 @@ export function workerRole(log: Logger): NodeRole {
 }
 
 async function startWorker(
-  starting: Starting,
+  bare: Starting,
   releaseHeaps: () => Promise<void>,
 ): Promise<RunningParts> {
+  const starting = withAgreedClock(bare);
   const { config, paths, shared, stops, given } = starting;
   const { clock, random, log, metrics } = shared;
   let health: HealthSources | undefined;
@@ -83,6 +85,8 @@ async function startWorker(
   );
   const context = { ...starting, core };
   const { mesh, store } = core;
+  const clocks = serveClocks(context, clock);
+  compareWorkerClocks(context, clocks);
   const endIdleMemory = keepIdleMemoryLow({ clock, log, releaseHeaps, isHub: () => false });
   stops.add('memory of an idle node', async () => endIdleMemory());
   await recordHostChanges(config, core.cluster);
@@ -124,7 +128,10 @@ async function startWorker(
   serveOwnPaths({ mesh, podPaths: agents.podPaths });
   const own = { ...config, nodeAddresses: core.nodeAddresses, site: core.site };
   serveProbes(mesh, { clock, clusterAddresses: clusterAddressesOf(store, own, core.cluster) });
-  const routes = workerRoutes({ core, config, clock, actors, images, health });
+  const routes = {
+    ...workerRoutes({ core, config, clock, actors, images, health }),
+    'GET /clocks': () => clocks.comparison.compare(),
+  };
   const control = await serveControl(paths.socket, routes, log);
   stops.add('control socket', () => control.close());
   for (const parts of features) parts.onStarted?.();

@@ -66,6 +66,11 @@ export class Gateway {
     return this.#sessions.feeds.podsOf(node).map(({ object }) => object as Pod);
   }
 
+  /** The workers that have a session here. */
+  attendingWorkers(): PeerId[] {
+    return this.#started?.attendance().map(({ peer }) => peer) ?? [];
+  }
+
   /** Call when the key that signs tokens may have changed. */
   keysChanged(): void {
     this.#started?.feeds.checkTokenKey();

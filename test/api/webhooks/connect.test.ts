@@ -8,6 +8,7 @@ import t from 'tap';
 import { createAuthority, issueServing } from '../../../src/api/auth/pki.ts';
 import { WebhookAgent } from '../../../src/api/webhooks/connect.ts';
 import { chainFault } from '../../../src/api/webhooks/verify-chain.ts';
+import { systemClock } from '../../../src/lib/clock.ts';
 import { messageOf } from '../../../src/lib/errors.ts';
 import { allChains, HOST } from './chains.ts';
 import { type Issued, issue, namesakes } from './namesakes.ts';
@@ -25,7 +26,7 @@ async function verdict(sent: readonly Issued[], options: RequestOptions): Promis
   });
   await once(server.listen(0, '127.0.0.1'), 'listening');
   const { port } = server.address() as AddressInfo;
-  const agent = new WebhookAgent();
+  const agent = new WebhookAgent(systemClock);
   const request = get({ host: '127.0.0.1', port, agent, ...options });
   const error = await once(request, 'response').then(() => '', messageOf);
   agent.destroy();

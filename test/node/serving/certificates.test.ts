@@ -132,3 +132,12 @@ t.test('certificates: those of a wrong clock are valid by the right one', async 
   const { certificatePem } = await servingCertificate(cluster, [], clock);
   t.equal(new X509Certificate(certificatePem).validToDate.getUTCFullYear(), 2028, 'else a year');
 });
+
+t.test('certificates: they are renewed if the clock was corrected since their issue', async (t) => {
+  const clock = new VirtualClock();
+  let renewed = 0;
+  const components = { clock, log: silentLogger, renew: async () => void renewed++ };
+  t.teardown(startRenewal(components, clock.nowMs() - 400 * 86_400_000));
+  clock.advance(CHECK_MS);
+  t.equal(renewed, 1);
+});

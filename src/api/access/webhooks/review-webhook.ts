@@ -94,7 +94,7 @@ export class ReviewWebhook<Status> {
     this.#options = options;
     warnOfPlainHttp(components.log, options.title, options.server);
     const isPlain = options.server.url.protocol === 'http:';
-    this.#agent = isPlain ? new http.Agent({ keepAlive: true }) : new WebhookAgent();
+    this.#agent = isPlain ? new http.Agent({ keepAlive: true }) : new WebhookAgent(clock);
     this.#slots = new Slots(clock, { slotsMax: CALLS_MAX, heldMsMax: 60_000 });
     this.#granted = new AnswerCache(clock, options.ttlMs.granted);
     this.#refused = new AnswerCache(clock, options.ttlMs.refused);

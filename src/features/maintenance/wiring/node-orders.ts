@@ -13,7 +13,7 @@ import { serveInstaller } from './installers.ts';
  * The health checks that do not fail a trial. A working release may warn of an obsolete setting,
  * for example.
  */
-const ADVISORY_CHECKS = ['priority', 'settings'];
+const ADVISORY_CHECKS = ['priority', 'settings', 'clock'];
 
 /**
  * Reboot and health orders are served only from `onStarted` on, so that an answer proves that the
