@@ -40,8 +40,8 @@ export function stuckPodLeavesInMs(pod: Pod, node: Node, options: StuckOptions):
   if ((toleratedSeconds(pod, evicting, byDefault) ?? Infinity) > byDefault) return Infinity;
   // A pod that was created after the taint names this node or tolerates the taint, and so would its
   // replacement. Deleting it would start an endless loop.
-  const { creationTimestamp = '' } = pod.metadata;
-  if (!(Date.parse(creationTimestamp) <= Date.parse(failure.timeAdded ?? ''))) return Infinity;
+  const createdMs = Date.parse(pod.metadata.creationTimestamp ?? '');
+  if (!(createdMs <= Date.parse(failure.timeAdded ?? ''))) return Infinity;
   const waitMs = impairmentOf(node) ? IMPAIRED_MS : SILENT_MS;
   const dueMs = deadlineStartMs(node, failure.timeAdded, options.nowMs) + waitMs;
   return Math.max(0, dueMs - options.nowMs, options.restartGraceMs);
