@@ -1,7 +1,7 @@
 /**
  * Makes it known when the kernel refuses an agent's nftables table: as a condition and an event of
- * the Node. The node stays Ready and gets no taint, since its pods run and most of them are not
- * affected; a node that is not Ready would lose them all.
+ * the Node. The node stays Ready, since its pods run and most of them are not affected; a node that
+ * is not Ready would lose them all.
  */
 
 import type { ReconcileResult } from '../../../src/client/types.ts';
