@@ -7,6 +7,7 @@
 import type { NodePart } from '../../src/contracts/node-health.ts';
 import { findCondition } from '../../src/resources/common/conditions.ts';
 import type { Node, NodeCondition, Pod } from './kinds.ts';
+import { TAINT_NOT_READY } from './taints.ts';
 
 /** The type of the condition that names the broken part of a node. A node that never had one lacks it. */
 export const IMPAIRED = 'Impaired';
@@ -45,6 +46,12 @@ export function impairmentOf(node: Judged): NodeCondition | undefined {
  */
 export function mayLead(node: Judged): boolean {
   return impairmentOf(node) === undefined;
+}
+
+/** True if the node takes no new pods because of a broken part. */
+export function isClosed(node: Node | undefined): boolean {
+  const isTainted = node?.spec?.taints?.some(({ key }) => key === TAINT_NOT_READY) === true;
+  return isOutOfService(node) || (isTainted && impairmentOf(node) !== undefined);
 }
 
 /**

@@ -8,9 +8,9 @@ import {
   CUT_OFF_REASON,
   IMPAIRED_REASONS,
   impairmentOf,
+  isClosed,
   isOutOfService,
 } from '../../common/node-health.ts';
-import { TAINT_NOT_READY } from '../../common/taints.ts';
 import { HEALTHY, type Health, isBroken, judge, type ObservedSymptom, resumed } from './judge.ts';
 import type { HeartbeatTracker } from './tracker.ts';
 
@@ -110,6 +110,5 @@ function healthOn(node: Node, nowMs: number): Health {
   const isCutOff = findCondition(node, 'Ready')?.reason === CUT_OFF_REASON;
   const cause: ObservedSymptom = isCutOff ? CUT_OFF : { part, kind: 'failing', detail: message };
   if (isOutOfService(node)) return resumed('out', cause, nowMs);
-  const isClosed = node.spec.taints?.some(({ key }) => key === TAINT_NOT_READY);
-  return resumed(isClosed ? 'closed' : 'named', cause, nowMs);
+  return resumed(isClosed(node) ? 'closed' : 'named', cause, nowMs);
 }

@@ -1,8 +1,11 @@
 /** Explains the verdict on a half-broken node: the broken part, what follows from it, and the remedy. */
 
 import { isNodeReady } from '../../../../agents/common/host-state.ts';
-import { IMPAIRED_REASONS, isOutOfService } from '../../../../agents/common/node-health.ts';
-import { TAINT_NOT_READY } from '../../../../agents/common/taints.ts';
+import {
+  IMPAIRED_REASONS,
+  isClosed,
+  isOutOfService,
+} from '../../../../agents/common/node-health.ts';
 import { brokenPartOf } from '../../../../agents/node/common/node-faults.ts';
 import { NODE_PARTS, type NodePart } from '../../../contracts/node-health.ts';
 import type { Node } from '../../../resources/generated/kinds.ts';
@@ -70,13 +73,12 @@ export function explainImpairment(node: Node): Finding | undefined {
   const part = NODE_PARTS.find((one) => IMPAIRED_REASONS[one] === reason);
   const isOut = isOutOfService(node);
   if (part === undefined || !(isOut || isNodeReady(node))) return undefined;
-  const isClosed = node.spec?.taints?.some(({ key }) => key === TAINT_NOT_READY);
-  const effect = isOut ? ', so it is out of service' : isClosed ? ', so it takes no new pods' : '';
+  const effect = isOut ? '; it is out of service' : isClosed(node) ? '; it takes no new pods' : '';
   const { state, advice, command } = PARTS[part];
   return {
     severity: isOut ? 'critical' : 'error',
     reason,
-    cause: `Node ${name} ${state}${effect}: ${message}`,
+    cause: `Node ${name} ${state}: ${message}${effect}`,
     remedies: [
       { text: `On ${name}, ${advice}`, command },
       { text: 'The node returns by itself once it works' },

@@ -6,6 +6,7 @@ import {
   lastTransitionOf,
 } from '../../../../agents/cluster/common/pods.ts';
 import { isNodeReady } from '../../../../agents/common/host-state.ts';
+import { isClosed } from '../../../../agents/common/node-health.ts';
 import { controllerOf } from '../../../../agents/common/owners.ts';
 import type { Evidence } from '../../../contracts/diagnostics.ts';
 import type { Steps } from '../../../lib/event-loop/time-budget.ts';
@@ -144,16 +145,15 @@ function* explainNetwork({ world, pod, title }: PodCase): Steps<Finding | undefi
   return root && causedBy(root, `${title} is cut off from the pods of other nodes`);
 }
 
-/** The finding of a pod whose node is gone or not ready. */
+/** The finding of a pod whose node is gone or not ready, or cannot start it. */
 function* explainNode(of: PodCase): Steps<Finding | undefined> {
   const { world, pod, title } = of;
   const { nodeName: name } = pod.spec;
   if (!name) return undefined;
   const ref = refTo('Node', undefined, name);
   const node = world.client.informer('Node').get({ name });
-  if (isConditionTrue(node, 'Ready')) {
-    return undefined;
-  }
+  const isStuck = isClosed(node) && (pod.status?.phase ?? 'Pending') === 'Pending';
+  if (isConditionTrue(node, 'Ready') && !isStuck) return undefined;
   const root = yield* world.explain(ref);
   if (root && isFault(root)) return causedBy(root, `${title} is on a failed node`);
   if (!node && world.mayRead(ref)) {

@@ -4,6 +4,7 @@ import type { ControllerContext } from '../../../../../agents/cluster/common/con
 import { blockingBudgets, podsToDrain } from '../../../../../agents/cluster/common/drain.ts';
 import { isNodeReady, lacksPodNetwork } from '../../../../../agents/common/host-state.ts';
 import type { Node } from '../../../../../agents/common/kinds.ts';
+import { isClosed } from '../../../../../agents/common/node-health.ts';
 import { rebootNoteOf } from '../../../../../agents/common/node-maintenance.ts';
 import { sinceMs } from '../../../../../agents/common/times.ts';
 import { keyOf } from '../../../../client/keys.ts';
@@ -39,7 +40,7 @@ export function observe(
     return {
       name,
       policy: policy && policies.get(policy),
-      isHealthy: isNodeReady(node) && !lacksPodNetwork(node),
+      isHealthy: isNodeReady(node) && !lacksPodNetwork(node) && !isClosed(node),
       isCordoned: node.spec.unschedulable === true,
       report: policy && reportOf(name),
       note: note && { ...note, ageMs: ageOf(note.since) },
