@@ -21,6 +21,7 @@ export const IMPAIRED_REASONS = {
   'cluster-state': 'ClusterStateOutdated',
   'service-rules': 'ServiceRulesRefused',
   link: 'LinkFault',
+  presence: 'Flapping',
   processor: 'ProcessorStarved',
   memory: 'MemoryShort',
   clock: 'ClockWrong',

@@ -9,6 +9,7 @@ export const NODE_PARTS = [
   'cluster-state',
   'service-rules',
   'link',
+  'presence',
   'processor',
   'memory',
   'clock',

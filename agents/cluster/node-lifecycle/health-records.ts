@@ -11,6 +11,7 @@ import {
   isClosed,
   isOutOfService,
 } from '../../common/node-health.ts';
+import { isFlapping, type Losses, observeLosses } from './flapping.ts';
 import { HEALTHY, type Health, isBroken, judge, type ObservedSymptom, resumed } from './judge.ts';
 import type { HeartbeatTracker } from './tracker.ts';
 
@@ -21,9 +22,16 @@ const CUT_OFF: ObservedSymptom = {
   isCutOff: true,
 };
 
+const FLAPPING: ObservedSymptom = {
+  part: 'presence',
+  kind: 'failing',
+  detail: 'it was lost three times within two minutes',
+};
+
 export class HealthRecords {
   readonly #tracker: HeartbeatTracker;
   #records = new Map<string, Health>();
+  #losses = new Map<string, Losses | undefined>();
   #isSettled = true;
 
   constructor(tracker: HeartbeatTracker) {
@@ -42,6 +50,7 @@ export class HealthRecords {
 
   /** Judges all `nodes`, forgets all others, and returns the names of those whose verdict changed. */
   update(nodes: readonly Node[], nowMs: number): string[] {
+    this.#losses = new Map(nodes.map((node) => [node.metadata.name, this.#lossesOf(node, nowMs)]));
     const seen = nodes.map((node) => {
       const { name } = node.metadata;
       const before = this.#records.get(name) ?? healthOn(node, nowMs);
@@ -62,10 +71,17 @@ export class HealthRecords {
       // Without a current observation the verdict stays as it is.
       const health = symptoms === undefined ? before : judge(before, symptoms, { others, nowMs });
       this.#records.set(name, health);
-      this.#isSettled &&= health.isSettled;
+      this.#isSettled &&= health.isSettled && symptoms?.includes(FLAPPING) !== true;
       if (summaryOf(health) !== summaryOf(before)) changed.push(name);
     }
     return changed;
+  }
+
+  #lossesOf(node: Node, nowMs: number): Losses | undefined {
+    const { name } = node.metadata;
+    const absent = this.#tracker.verdict(name, nowMs) === 'silent' ? 'lost' : 'unknown';
+    const state = this.#tracker.isSpeaking(name, nowMs) ? 'reporting' : absent;
+    return observeLosses(this.#losses.get(name), node, { state, nowMs });
   }
 
   #symptomsOf(node: string, before: Health, nowMs: number): ObservedSymptom[] | undefined {
@@ -76,6 +92,7 @@ export class HealthRecords {
     const symptoms: ObservedSymptom[] = tracker
       .symptoms(node)
       .map((one) => (one.part === CUT_OFF.part && before.cause?.isCutOff ? CUT_OFF : one));
+    if (isFlapping(this.#losses.get(node), nowMs)) symptoms.push(FLAPPING);
     const { status, message = '' } = tracker.reported(node) ?? {};
     if (status !== 'False' || message === NODE_SHUTTING_DOWN) return symptoms;
     // The node declares that its runtime is down. A more serious symptom is the likely cause.

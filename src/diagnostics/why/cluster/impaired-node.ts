@@ -49,6 +49,11 @@ const PARTS: Readonly<Record<NodePart, Advice>> = {
     advice: 'compare the MTU of its network device with that of the network',
     command: 'ip link',
   },
+  presence: {
+    state: 'comes and goes',
+    advice: 'check its cable and its power, and whether Skein keeps crashing',
+    command: 'journalctl -u skein -n 50',
+  },
   processor: {
     state: 'gets too little processor time',
     advice: "find the busiest processes, and check the CPU limit of Skein's service",

@@ -162,3 +162,26 @@ t.test('half-broken node: a new leader continues the verdict without a gap', asy
   await cluster.pass(4000);
   t.same([...states.add(state('n1'))], [out]);
 });
+
+t.test('half-broken node: one that comes and goes waits longer each time', async (t) => {
+  const { cluster, presences, state } = await start(t);
+  /** Returns the seconds from the node's return until it takes pods again. */
+  const flap = async (name: string): Promise<number> => {
+    presences.set({ kind: 'lost' }, name);
+    await cluster.until('lost', () => state(name).startsWith('Unknown'));
+    presences.set(WORKING, name);
+    const backMs = cluster.clock.monotonicMs();
+    await cluster.until('open', () => state(name) === 'True', 60_000);
+    return Math.round((cluster.clock.monotonicMs() - backMs) / 1000);
+  };
+  const waits = [];
+  for (let round = 0; round < 4; round++) waits.push(await flap('n1'));
+  t.same(waits, [0, 0, 10, 20]);
+  for (let round = 0; round < 4; round++) {
+    const annotations = { 'skein.io/stopped-at': `2020-01-01T00:00:0${round}Z` };
+    const body = { metadata: { annotations } };
+    await cluster.client.patch('Node', { name: 'n2' }, { type: 'merge', body });
+    await cluster.pass(20);
+    t.equal(await flap('n2'), 0, 'an orderly stop is no flap');
+  }
+});

@@ -38,6 +38,7 @@ t.test('judge: each part has its steps', async (t) => {
     'cluster-state': 'closed@5 out@17',
     'service-rules': 'closed@0',
     link: 'closed@0',
+    presence: 'closed@0',
     processor: 'named@0',
     memory: 'named@0',
     clock: 'named@0',
