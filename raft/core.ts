@@ -122,7 +122,10 @@ export type Core = {
   readonly witness: WitnessState;
   /** Set by the driver; see fitness.ts. */
   fitness: Fitness;
-  /** Ticks since this member last led or heard a leader. No change of term or role resets them. */
+  /**
+   * Ticks since this member last led or heard a leader. No change of term or role resets them. They
+   * start below 0 after `stepDown`.
+   */
   leaderlessElapsed: number;
   /** Votes of the running election or pre-vote, by voter. */
   readonly votes: Map<NodeId, boolean>;

@@ -7,6 +7,7 @@
 
 import type { Core } from './core.ts';
 import { isSoleVoter } from './quorum.ts';
+import { becomeFollower } from './roles.ts';
 import type { Fitness } from './types.ts';
 
 /**
@@ -14,6 +15,12 @@ import type { Fitness } from './types.ts';
  * the time an impaired one begins. A stalled member also lets a witness go first (see witness.ts).
  */
 const DEFERENCE: Readonly<Record<Fitness, number>> = { fit: 0, impaired: 3, stalled: 8 };
+
+/**
+ * Further election timeouts for a leader that has stepped down. It has the longest log, so it would
+ * win again and again if it campaigned before a stalled member that the others need as leader.
+ */
+const STEPPED_DOWN = DEFERENCE.stalled + 2;
 
 /** True if a member of fitness `one` is a better leader than a member of fitness `other`. */
 export function isFitter(one: Fitness, other: Fitness): boolean {
@@ -24,4 +31,11 @@ export function isFitter(one: Fitness, other: Fitness): boolean {
 export function defersToFitter(core: Core): boolean {
   if (isSoleVoter(core.confState, core.id)) return false;
   return core.leaderlessElapsed < DEFERENCE[core.fitness] * core.electionTicks;
+}
+
+/** Ends this member's leadership without a successor. */
+export function stepDown(core: Core): void {
+  if (core.role !== 'leader') return;
+  becomeFollower(core, core.term, undefined);
+  core.leaderlessElapsed = -STEPPED_DOWN * core.electionTicks;
 }

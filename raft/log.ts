@@ -22,6 +22,8 @@ export class RaftLog {
   #applied: LogIndex;
   #handed: LogIndex;
   #stable: LogIndex;
+  /** Membership changes up to this index are in effect, even if they are not applied yet. */
+  #configured = 0 as LogIndex;
   /** The last entry handed out for writing. */
   #writing: LogIndex;
   readonly #writes: Write[] = [];
@@ -68,6 +70,9 @@ export class RaftLog {
   get applied(): LogIndex {
     return this.#applied;
   }
+  get configured(): LogIndex {
+    return this.#configured;
+  }
   get stable(): LogIndex {
     return this.#stable;
   }
@@ -83,9 +88,24 @@ export class RaftLog {
     return last.term > lastTerm || (last.term === lastTerm && last.index >= lastIndex);
   }
 
-  /** True if a committed membership change is not applied yet. */
+  /** True if a committed membership change is not in effect yet. */
   hasUnappliedConfig(): boolean {
-    return this.tail.has('config', (this.#applied + 1) as LogIndex, this.#commit);
+    return this.tail.has('config', this.#firstUnconfigured, this.#commit);
+  }
+
+  /** Returns the committed membership changes that are not in effect; the caller must adopt them. */
+  takeUnappliedConfigs(): Entry[] {
+    const configs: Entry[] = [];
+    for (let index = this.#firstUnconfigured; index <= this.#commit; index++) {
+      const entry = this.tail.entryAt(index);
+      if (entry?.kind === 'config') configs.push(entry);
+    }
+    this.#configured = this.#commit;
+    return configs;
+  }
+
+  get #firstUnconfigured(): LogIndex {
+    return Math.max(this.#applied + 1, this.#configured + 1, this.firstIndex) as LogIndex;
   }
 
   /** Appends the leader's own entries. */

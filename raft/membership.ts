@@ -4,9 +4,10 @@
  */
 
 import { changeConfig, membersOf } from './config-change.ts';
-import { encodeConfChange } from './config-codec.ts';
+import { decodeConfChange, encodeConfChange } from './config-codec.ts';
 import type { Core } from './core.ts';
-import { newProgress } from './core.ts';
+import { confStateAt, newProgress } from './core.ts';
+import { defersToFitter } from './fitness.ts';
 import { adoptConfig } from './follower.ts';
 import { failInvariant } from './invariant.ts';
 import { beginLeaving } from './leaving.ts';
@@ -47,6 +48,7 @@ export function applyConfChange(core: Core, change: ConfChange | undefined): Con
   if (pending === undefined)
     failInvariant('a membership change is applied after it was handed out');
   if (change === undefined || pending.superseded) return core.confState;
+  if (pending.index <= core.log.configured) return confStateAt(core, pending.index);
   const outcome = changeConfig(core.confState, change);
   if (outcome.kind === 'refused') {
     // Every member refuses it too: the outcome follows from the log.
@@ -56,6 +58,20 @@ export function applyConfChange(core: Core, change: ConfChange | undefined): Con
   adoptConfig(core, outcome.confState, pending.index);
   if (core.role === 'leader') followConfig(core);
   return core.confState;
+}
+
+/**
+ * A member does not campaign before it has applied the committed membership changes, and a stalled
+ * member never applies them. So when its turn to campaign has come, it puts them into effect ahead
+ * of its state machine. Its vote requests still leave only after the commit index is durable. A
+ * witness is left out, because only its driver can read its entries.
+ */
+export function maybeAdoptCommittedChanges(core: Core): void {
+  if (core.fitness !== 'stalled' || defersToFitter(core) || witnesses(core)) return;
+  for (const { index, data } of core.log.takeUnappliedConfigs()) {
+    const outcome = changeConfig(core.confState, decodeConfChange(data));
+    if (outcome.kind === 'changed') adoptConfig(core, outcome.confState, index);
+  }
 }
 
 /** Leaves a joint configuration with `autoLeave`, once everything before is applied. */

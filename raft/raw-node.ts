@@ -8,6 +8,7 @@ import { brokenConfigLaw } from './config-change.ts';
 import type { Core } from './core.ts';
 import { confStateAt, createCore } from './core.ts';
 import { maybeCampaign } from './election.ts';
+import { stepDown } from './fitness.ts';
 import { failInvariant } from './invariant.ts';
 import { applyConfChange, maybeLeaveJoint, proposeConfChange } from './membership.ts';
 import { propose } from './proposals.ts';
@@ -15,7 +16,6 @@ import { readIndex } from './read-index.ts';
 import { hasReady, persisted, takeReady } from './ready.ts';
 import { reportSnapshot, reportUnreachable } from './replication.ts';
 import { isResting } from './resting.ts';
-import { becomeFollower } from './roles.ts';
 import { step, tick } from './step.ts';
 import { maybeCampaignAfterTimeoutNow, transferLeadership } from './transfer.ts';
 import type {
@@ -61,7 +61,10 @@ export interface RaftNode {
    * Both still vote. Initially `fit`.
    */
   setFitness(fitness: Fitness): void;
-  /** Makes a leader a follower of no leader, so that its heartbeats no longer prevent elections. */
+  /**
+   * Makes a leader a follower of no leader, so that its heartbeats no longer prevent elections. It
+   * lets all other members campaign first.
+   */
   stepDown(): void;
   /**
    * Forgets the leader at once: an external failure detector says that it is dead (behaviour 10 in
@@ -168,8 +171,7 @@ class CoreNode implements RaftNode {
   }
 
   stepDown(): void {
-    const core = this.#core;
-    if (core.role === 'leader') becomeFollower(core, core.term, undefined);
+    stepDown(this.#core);
   }
 
   forgetLeader(): void {

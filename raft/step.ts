@@ -22,6 +22,7 @@ import {
 import { failInvariant, unreachable } from './invariant.ts';
 import { hasPromised, heartbeatContext, notePromise } from './lease.ts';
 import { announceLeaving, finishLeaving, maybeLeave } from './leaving.ts';
+import { maybeAdoptCommittedChanges } from './membership.ts';
 import { isSoleVoter, isVoter } from './quorum.ts';
 import { confirmReads, maybeAddRead } from './read-index.ts';
 import {
@@ -218,6 +219,7 @@ export function tick(core: Core): void {
 }
 
 function tickElection(core: Core): void {
+  maybeAdoptCommittedChanges(core);
   if (!isVoter(core.confState, core.id)) return;
   // A sole voter campaigns without waiting for an election timeout.
   const alone = isSoleVoter(core.confState, core.id);

@@ -1,6 +1,8 @@
 /** Members that should not lead campaign last, but a connected majority always gets a leader. */
 
 import t from 'tap';
+import type { Entry } from '../../raft/types.ts';
+import { bytes } from './support/cluster.ts';
 import { Site, TIMEOUT } from './support/site.ts';
 
 const SEEDS = Array.from({ length: 20 }, (_, at) => 10 * at + 1);
@@ -72,3 +74,41 @@ t.test('fitness: an impaired replica takes over from a witness', async (t) => {
   t.ok(site.ticksUntilLeads('b') < 6 * TIMEOUT);
   t.same(site.leaders, ['a', 'w', 'b']);
 });
+
+t.test('fitness: a leader that has stepped down campaigns after a stalled member', async (t) => {
+  for (const seed of SEEDS) {
+    const site = new Site(VOTERS, { seed });
+    site.get('b').node.setFitness('stalled');
+    site.leaveBehind('x', 'c');
+    site.lose = ({ from, type }) => from === 'a' && type === 'append';
+    site.get('a').node.propose([bytes('stays with a')]);
+    site.get('a').node.stepDown();
+    site.ticksUntilLeads('b');
+    t.same(site.leaders, ['a', 'b'], `seed ${seed}`);
+  }
+});
+
+t.test(
+  'fitness: a stalled member campaigns although it cannot apply a membership change',
+  async (t) => {
+    const site = new Site(VOTERS, { learners: ['d', 'e'] });
+    const stuck = site.get('b');
+    const waiting: Entry[] = [];
+    const apply = stuck.apply.bind(stuck);
+    stuck.apply = (committed) => void waiting.push(...committed);
+    stuck.node.setFitness('stalled');
+    for (const node of ['d', 'e']) {
+      site.change({ kind: 'remove', node });
+      site.tick(2);
+    }
+    site.leaveBehind('x', 'c');
+    site.kill('a');
+    t.ok(site.ticksUntilLeads('b') <= 10 * TIMEOUT);
+    const { confState } = stuck.node.status();
+    t.same(confState.removed, ['d', 'e'], 'it counts votes in the committed configuration');
+    const [first] = waiting;
+    apply(waiting);
+    t.equal(stuck.node.status().confState, confState, 'no change takes effect twice');
+    t.same(first && stuck.node.snapshotMeta(first.index).confState.removed, ['d']);
+  },
+);
