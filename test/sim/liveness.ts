@@ -120,9 +120,24 @@ async function requireFailOver(components: LivenessComponents, core: Set<NodeId>
 /**
  * All processes run without connections, so that their configurations and logs can be inspected.
  */
-async function standStill({ world, hosts, network, runUntil }: LivenessComponents): Promise<void> {
+async function standStill(components: LivenessComponents): Promise<void> {
+  const { world, hosts, network, runUntil } = components;
   world.trace('sim', 'stand-still', '');
   network.calmDown(new Set());
+  await healMachines(components);
+  // By then no member counts another as present, or leads because of it.
+  await runUntil(() => false, UNNOTICED_MS);
+  const leads = (host: Host) => {
+    const status = host.process?.status;
+    return status?.role === 'leader' && status.confState.voters.length > 1;
+  };
+  await runUntil(() => ![...hosts.values()].some(leads), WAITS_MS);
+  // Processes that were about to end at the start of this phase have ended by now.
+  await healMachines(components);
+}
+
+/** Ends the passing faults of all machines, and waits until their processes run. */
+export async function healMachines({ hosts, runUntil }: LivenessComponents): Promise<void> {
   for (const host of hosts.values()) {
     host.disk.stalled = false;
     host.disk.trouble = 'none';
@@ -133,16 +148,6 @@ async function standStill({ world, hosts, network, runUntil }: LivenessComponent
   }
   const running = () =>
     [...hosts.values()].every((host) => host.lost || host.process !== undefined);
-  await runUntil(running, STAND_STILL_MS);
-  // By then no member counts another as present, or leads because of it.
-  await runUntil(() => false, UNNOTICED_MS);
-  const leads = (host: Host) => {
-    const status = host.process?.status;
-    return status?.role === 'leader' && status.confState.voters.length > 1;
-  };
-  await runUntil(() => ![...hosts.values()].some(leads), WAITS_MS);
-  // Processes that were about to end at the start of this phase have ended by now.
-  for (const host of hosts.values()) host.start();
   await runUntil(running, STAND_STILL_MS);
 }
 
@@ -252,7 +257,7 @@ function heal({ network }: LivenessComponents, core: Set<NodeId>, host: Host): v
   network.calmDown(core);
 }
 
-function processesOf({ hosts }: LivenessComponents, core: ReadonlySet<NodeId>): Process[] {
+export function processesOf({ hosts }: LivenessComponents, core: ReadonlySet<NodeId>): Process[] {
   const processes: Process[] = [];
   for (const node of core) {
     const process = hosts.get(node)?.process;
@@ -261,13 +266,13 @@ function processesOf({ hosts }: LivenessComponents, core: ReadonlySet<NodeId>): 
   return processes;
 }
 
-function limitOf({ options, hosts }: LivenessComponents): number {
+export function limitOf({ options, hosts }: LivenessComponents): number {
   const electionMs = options.electionTicks * options.tickMs;
   const lengths = [...hosts.values()].map((host) => host.process?.log.lastIndex ?? 0);
   return electionMs * ELECTIONS_MAX + Math.max(...lengths) * ENTRY_MS + WAITS_MS;
 }
 
-function fail(components: LivenessComponents, core: ReadonlySet<NodeId>, law: string): void {
+export function fail(components: LivenessComponents, core: ReadonlySet<NodeId>, law: string): void {
   const members = processesOf(components, core).map((process) => {
     const { role, term, leader, commit, applied, lastIndex, confState } = process.status;
     const voters = `${confState.voters.join()}|${confState.votersOutgoing.join()}`;

@@ -21,7 +21,7 @@ export type Mutant = {
   readonly edits: readonly Edit[];
   /** The kind of simulation: a cluster, a volume, or a disk that goes back. Default: a Raft group. */
   readonly world?: 'cluster' | 'volume' | 'rollback';
-  /** Changes the drawn options, which have no witnesses, so that the fault matters. Default: not. */
+  /** Changes the drawn options, which have no witnesses or lasting faults. Default: not. */
   readonly adjust?: (drawn: SwarmOptions) => SwarmOptions;
   /** Likewise for a cluster. */
   readonly adjustCluster?: (drawn: ClusterOptions) => ClusterOptions;
@@ -64,6 +64,16 @@ const driver = (name: string, ...changes: readonly Change[]): Mutant =>
 const store = (name: string, ...changes: readonly Change[]): Mutant =>
   mutant(name, ...changes.map(([file, ...texts]) => [`src/store/${file}`, ...texts] as const));
 
+const amidLastingFaults = (of: Mutant): Mutant => ({
+  ...of,
+  adjust: (drawn) => ({
+    ...drawn,
+    founders: 3,
+    foundedAlone: false,
+    faultyMs: 500,
+    lastingFaults: true,
+  }),
+});
 const seenLate = (of: Mutant): Mutant => ({
   ...of,
   name: `${of.name}, by its consequences`,
@@ -481,6 +491,16 @@ export const mutants: readonly Mutant[] = [
   ),
   ...rotationMutants.map(amidKeys),
   ...roleMutants.map(amidKeys),
+  amidLastingFaults(
+    core('a stalled member never campaigns', [
+      'fitness.ts',
+      'return core.leaderlessElapsed <',
+      "return core.fitness === 'stalled' || core.leaderlessElapsed <",
+    ]),
+  ),
+  amidLastingFaults(
+    driver('a stalled leader never steps down', ['hand-over.ts', '      core.stepDown();\n', '']),
+  ),
   ...witnessMutants,
   ...rollbackMutants,
   ...clusterMutants,

@@ -28,7 +28,7 @@ const WORLDS: Record<NonNullable<Mutant['world']> | 'group', { run: Run; seconds
   rollback: { run: runRollback, seconds: 0 },
   volume: { run: runVolume, seconds: SECONDS },
 };
-const withoutWitnesses = switchOff(['witnesses']);
+const plain = switchOff(['witnesses', 'lasting-faults']);
 
 type Run = (seed: number, options: RunOptions) => Promise<Outcome>;
 
@@ -49,7 +49,7 @@ export async function tryMutant(
       product,
       skip,
       seconds,
-      adjust: (drawn: SwarmOptions) => adjust(withoutWitnesses(drawn)),
+      adjust: (drawn: SwarmOptions) => adjust(plain(drawn)),
       ...(adjustCluster && { adjustCluster }),
     };
     const { failure } = await run(seed, how);

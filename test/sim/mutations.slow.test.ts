@@ -38,6 +38,8 @@ const QUICK: Readonly<Record<string, number>> = {
   'an untrusted worker is promoted': 29,
   'two joins take the last place of a replica': 6,
   'a removed worker announces its addresses': 1,
+  'a stalled member never campaigns': 1,
+  'a stalled leader never steps down': 29,
   'a witness keeps only the positions of entries': 2,
   'a witness keeps only the tail of the log': 3,
   'a witness never campaigns': 3,

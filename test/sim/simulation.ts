@@ -18,9 +18,10 @@ import { KeyOperator } from './faults/key-operator.ts';
 import { leaderOf, Nemesis } from './faults/nemesis.ts';
 import { Operator } from './faults/operator.ts';
 import { found, foundingOf } from './founding.ts';
+import { requireProgressAmidFaults } from './lasting-faults.ts';
 import { checkLinearizable } from './linearizability/checker.ts';
 import { OperationLog } from './linearizability/operations.ts';
-import { requireLiveness } from './liveness.ts';
+import { type LivenessComponents, requireLiveness } from './liveness.ts';
 import { Connections } from './machine/connections.ts';
 import { unmountAll } from './machine/fs-shim.ts';
 import { Host } from './machine/host.ts';
@@ -63,6 +64,10 @@ export type Outcome = {
 
 /** Longest time for witnesses to join a group without faults. */
 const SETTLE_MS = 30_000;
+/** Every seed that is a multiple of this has a phase with lasting faults. */
+const LASTING_FAULTS_SEED_STEP = 7;
+/** The client of that phase. */
+const PROBE = { thinkMeanMs: 50, reads: 0.5, deadlineMs: 2_000, toClaiming: 0.3 };
 
 /** Runs `seed`. Deterministic for the same seed, `options` and code. One run at a time. */
 export async function runSeed(seed: number, options: RunOptions = {}): Promise<Outcome> {
@@ -103,6 +108,7 @@ class Run {
     const drawn = {
       ...drawSwarm(draws, options.seconds ?? 15),
       witnesses: drawWitnesses(draws, seed),
+      lastingFaults: seed % LASTING_FAULTS_SEED_STEP === 0,
     };
     const swarm = withWitnesses(withinBoundsOfLeases(options.adjust?.(drawn) ?? drawn));
     this.#options = swarm;
@@ -177,11 +183,17 @@ class Run {
     this.#operator.end();
     keyOperator?.end();
     flood.end();
-    await requireLiveness({
+    const liveness: LivenessComponents = {
       ...{ world, hosts, checkers, clients, options, network: this.#network },
       random: random.fork(),
       runUntil: (done, limitMs) => this.#turns.until(done, limitMs),
-    });
+    };
+    if (options.lastingFaults) {
+      const patient = { ...options.clients, ...PROBE };
+      const probe = new Client('c0', { ...shared, options: patient, random: random.fork() });
+      await requireProgressAmidFaults(liveness, probe);
+    }
+    await requireLiveness(liveness);
     for (const watcher of watchers) watcher.settle();
     this.#check(log);
   }

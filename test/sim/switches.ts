@@ -61,6 +61,7 @@ export const switches: Readonly<Record<string, Off>> = {
   witnesses: witnesses({ enabled: false }),
   'witness-distance': witnesses({ distance: 0 }),
   'leave-behind': witnesses({ leaveBehind: NO_WITNESSES.leaveBehind }),
+  'lasting-faults': (options) => ({ ...options, lastingFaults: false }),
   limits: (options) => ({ ...options, raft: {} }),
 };
 

@@ -1,6 +1,7 @@
 /** A thousand small simulations, including those of the gate. */
 
 import t from 'tap';
+import { LASTING_FAULTS } from './lasting-faults.ts';
 import { keepsItsLaws } from './many-seeds.ts';
 
 const SEEDS = 1000;
@@ -101,6 +102,9 @@ const EXPECTED = [
   'snapshot installed by a witness',
   'fail-over from rest',
   'fail-over to a replica that is behind',
+  'stuck voter in the quorum',
+  'progress amid lasting faults',
+  ...LASTING_FAULTS.map((fault) => `lasting fault ${fault}`),
 ];
 
 t.test(`sim: the product violates no law and recovers under ${SEEDS} seeds`, async (t) => {

@@ -76,11 +76,12 @@ export class WitnessCheckers {
     const successor = progress.find(
       ({ node, match, state }) =>
         !this.ids.has(node) &&
+        !world.halfBroken.has(node) &&
         confState.voters.includes(node) &&
         state === 'replicate' &&
         match === lastIndex,
     );
-    if (!world.calm || successor === undefined) {
+    if (!world.calm || world.halfBroken.has(id) || successor === undefined) {
       this.#relievedMs.delete(term);
       return;
     }

@@ -253,9 +253,11 @@ export class Client {
 
   /** Chooses mostly the last member; else one that claims leadership, or any. */
   #choose(): Process | undefined {
-    const { random, hosts, options } = this.#components;
+    const { world, random, hosts, options } = this.#components;
+    const isShunned = ({ id, process }: Host) =>
+      world.halfBroken.has(id) && (process?.status.role !== 'leader' || process.isMainThreadStuck);
     const able = [...hosts.values()].filter(
-      (host) => host.services !== undefined && !host.frozen && isMember(host),
+      (host) => host.services !== undefined && !host.frozen && !isShunned(host) && isMember(host),
     );
     if (random.chance(options.toClaiming)) {
       const claiming = able.filter((host) => host.process?.status.role === 'leader');

@@ -28,7 +28,7 @@ export type BootComponents = Required<
   /** The feature levels that this release supports. */
   readonly levels: { readonly understood: LevelRange; readonly product: string };
   readonly openStorage: () => Storage;
-  /** Runs an action in a turn of the process. */
+  /** Delivers a message between the threads, in a turn of the process. */
   readonly turn: (action: () => void) => void;
   /** Ends the process. */
   readonly fail: (error: unknown) => void;
@@ -69,7 +69,11 @@ export async function bootReplica(boot: BootComponents, replica: Replica): Promi
         stateMachine: new product.MachineRelay(beyond, clock),
         witnessKeys: () => witnessKeys,
       },
-      { ...optionsOf(boot), reads: options.reads, membership: options.autopilot },
+      {
+        ...optionsOf(boot),
+        reads: options.reads,
+        membership: { ...options.autopilot, unfit: () => world.unfit },
+      },
     );
     product.relayConsensus(member, beyond);
   };
@@ -119,7 +123,7 @@ function componentsOf({ mesh, clock, random, logger, createCore, openStorage }: 
 function optionsOf({ options, levels, fail }: BootComponents): ConsensusOptions {
   const { tickMs, electionTicks, heartbeatTicks, snapshotEntries, trailingEntries } = options;
   return {
-    ...{ tickMs, electionTicks, heartbeatTicks, diskStallMs: 1_000 },
+    ...{ tickMs, electionTicks, heartbeatTicks, diskStallMs: 1_000, applyStallMs: 1_000 },
     levels: { ...levels, raiseAfterMs: options.releases.raiseAfterMs },
     snapshots: { snapshotEntries, trailingEntries },
     snapshotTransfer: { stallMs: 2_000 },

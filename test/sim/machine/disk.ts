@@ -47,6 +47,8 @@ export class SimDisk {
   #epoch = 0;
   /** True during the bootstrap, in which operations take no time. */
   #instant = false;
+  /** While the disk hangs: the syncs that wait for it. */
+  #hanging: (() => void)[] | undefined;
   stalled = false;
   trouble: DiskTrouble = 'none';
 
@@ -79,6 +81,13 @@ export class SimDisk {
     const { unsynced, torn } = this.files.crash(this.#random, this.#options.tornOdds);
     if (unsynced) this.#world.count('crash with unsynced writes');
     if (torn > 0) this.#world.count('torn file', torn);
+  }
+
+  /** While the disk hangs, no sync ends. */
+  setHung(isHung: boolean): void {
+    const waiting = this.#hanging ?? [];
+    this.#hanging = isHung ? waiting : undefined;
+    if (!isHung) for (const resume of waiting) resume();
   }
 
   /** Corrupts the middle of a file; see damage.ts. Only while no process runs. */
@@ -245,7 +254,8 @@ export class SimDisk {
       this.#world.after(usualMs, () => {
         if (epoch !== this.#epoch) return;
         turns--;
-        if (turns > 0 && this.stalled) wait();
+        if (this.#hanging !== undefined) this.#hanging.push(wait);
+        else if (turns > 0 && this.stalled) wait();
         else run();
       });
     wait();

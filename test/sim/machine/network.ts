@@ -22,10 +22,25 @@ export type Parcel = {
   readonly broken: () => void;
 };
 
-type Link = { underWay: number; lastMs: number; freeMs: number; clogged: boolean; held: Parcel[] };
+/**
+ * A wrong MTU: messages of more than `bytes` are lost. With `blocks` the link then passes nothing
+ * until its connection has broken, as with TCP.
+ */
+type Mtu = { readonly bytes: number; readonly blocks: boolean };
+
+type Link = {
+  underWay: number;
+  lastMs: number;
+  freeMs: number;
+  blockedUntilMs: number;
+  clogged: boolean;
+  held: Parcel[];
+};
 
 /** A released link delivers everything at once; no sender waits longer than this for a full one. */
 const ROOM_WAIT_MS = 2_000;
+/** A silent connection has broken this long after its timeout; see connections.ts. */
+const BREAK_MS = 150;
 
 export class SimNetwork {
   readonly #world: World;
@@ -37,6 +52,8 @@ export class SimNetwork {
   readonly isolated = new Set<NodeId>();
   /** The delay that the links of a distant machine add, in every phase. */
   readonly distantMs = new Map<NodeId, number>();
+  /** The machines whose links lose large messages, in both directions. */
+  readonly mtus = new Map<NodeId, Mtu>();
 
   constructor(world: World, random: Random, options: SwarmOptions['network']) {
     this.#world = world;
@@ -46,6 +63,7 @@ export class SimNetwork {
 
   /** True if nothing passes from one to the other now. */
   isCut(from: NodeId, to: NodeId): boolean {
+    if (this.mtus.size > 0 && this.#world.nowMs < this.#link(from, to).blockedUntilMs) return true;
     return this.isolated.has(from) || this.isolated.has(to) || this.#cuts(from, to);
   }
 
@@ -130,13 +148,20 @@ export class SimNetwork {
       link.held.push(parcel);
       return;
     }
-    if (!this.isCut(parcel.from, parcel.to)) {
+    if (!this.isCut(parcel.from, parcel.to) && this.#fits(link, parcel)) {
       parcel.deliver();
       return;
     }
     this.#world.count('cut parcel');
     if (!this.#world.calm && this.#random.chance(this.#options.heldByCut)) link.held.push(parcel);
     else this.#world.after(exponential(this.#random, 100), parcel.broken);
+  }
+
+  #fits(link: Link, { from, to, bytes }: Parcel): boolean {
+    const mtu = this.mtus.get(from) ?? this.mtus.get(to);
+    if (mtu === undefined || bytes <= mtu.bytes) return true;
+    if (mtu.blocks) link.blockedUntilMs = this.#world.nowMs + this.#options.noticeMs + BREAK_MS;
+    return false;
   }
 
   #releaseHeld(link: Link): void {
@@ -149,7 +174,7 @@ export class SimNetwork {
     const name = `${from}>${to}`;
     let link = this.#links.get(name);
     if (link === undefined) {
-      link = { underWay: 0, lastMs: 0, freeMs: 0, clogged: false, held: [] };
+      link = { underWay: 0, lastMs: 0, freeMs: 0, blockedUntilMs: 0, clogged: false, held: [] };
       this.#links.set(name, link);
     }
     return link;

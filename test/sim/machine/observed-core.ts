@@ -44,8 +44,11 @@ export function observedCore(core: RaftNode, watch: CoreWatch): RaftNode {
       core.applied(...args);
     },
     applyConfChange(...args) {
-      const before = core.status().confState;
+      const { confState, applied, firstIndex } = core.status();
       const after = core.applyConfChange(...args);
+      // A stalled member may have put the change into effect before it is applied.
+      const isEarly = core.status().confState === confState && applied + 1 >= firstIndex;
+      const before = isEarly ? core.snapshotMeta(applied).confState : confState;
       watch.reconfigured(before, after);
       return after;
     },

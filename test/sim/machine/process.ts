@@ -91,6 +91,8 @@ export class Process implements StreamOwner, TurnTaker, Observed {
   #alive = true;
   #paused = false;
   #inbox: (() => void)[] = [];
+  /** While the main thread is stuck: the messages between the threads that wait for it. */
+  #betweenThreads: (() => void)[] | undefined;
   #turnMs = 0;
   #busyUntilMs = 0;
   #wakeDue = false;
@@ -129,6 +131,10 @@ export class Process implements StreamOwner, TurnTaker, Observed {
 
   get paused(): boolean {
     return this.#paused;
+  }
+
+  get isMainThreadStuck(): boolean {
+    return this.#betweenThreads !== undefined;
   }
 
   get applied(): number {
@@ -172,6 +178,16 @@ export class Process implements StreamOwner, TurnTaker, Observed {
     if (!this.#paused) return;
     this.#paused = false;
     this.#work();
+  }
+
+  /** Stops or resumes the main thread, as consensus sees it. A witness has no other thread. */
+  setMainThreadStuck(isStuck: boolean): void {
+    const waiting = this.#betweenThreads ?? [];
+    this.#betweenThreads = isStuck ? waiting : undefined;
+    if (isStuck) return;
+    // Queued rather than run now, so that each message gets a turn of its own.
+    this.#inbox.push(...waiting);
+    this.#wakeLater();
   }
 
   /** Sets the approximate duration of every turn. */
@@ -282,7 +298,8 @@ export class Process implements StreamOwner, TurnTaker, Observed {
     const boot: BootComponents = {
       ...{ world, options, levels, checkers, clock, random, mesh: this.mesh },
       logger: world.tracing ? traceLogger(world, this.id) : silentLogger,
-      turn: (action) => this.turn(action),
+      turn: (action) =>
+        this.#betweenThreads ? this.#betweenThreads.push(action) : this.turn(action),
       openStorage: () => disk.open((action) => this.turn(action), clock),
       createCore: (settings, initial) =>
         this.#watched(product.createRaftNode(this.#settings(settings), initial), initial),

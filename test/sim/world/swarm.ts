@@ -148,6 +148,8 @@ export type SwarmOptions = {
   readonly keyChangeEveryMs: number;
   readonly faultyMs: number;
   readonly witnesses: WitnessOptions;
+  /** True: the faulty phase is followed by one with lasting faults; see lasting-faults.ts. */
+  readonly lastingFaults: boolean;
 };
 
 /** A lease promise is no longer than the minimum election timeout. */
@@ -325,6 +327,7 @@ function drawFreely(random: Random, seconds: number): SwarmOptions {
     damageDisk: drawSpell(random, [2_500, Infinity, Infinity, Infinity], [1, 100]),
     keyChangeEveryMs: random.pick([300, 1_500, Infinity, Infinity, Infinity]),
     witnesses: NO_WITNESSES,
+    lastingFaults: false,
   };
 }
 

@@ -45,6 +45,10 @@ export class World<Code = Product> {
   readonly touched = new Set<TurnTaker>();
   /** The liveness phase: machines and links are healthy and fast. */
   calm = false;
+  /** Members with a lasting fault: clients use them only as leaders, and they need not take over. */
+  readonly halfBroken = new Set<string>();
+  /** Members that the verdicts on their Nodes would keep from leading. */
+  readonly unfit = new Set<string>();
   /** Called when `member` is at a moment; the nemesis listens. */
   onMoment: (member: string, moment: Moment) => void = () => {};
 
