@@ -35,9 +35,10 @@ export function faultsIn(status: CheckedStatus): string[] {
   return [
     ...(quorum ? [] : [status.role === 'worker' ? CUT_OFF : 'there is no quorum']),
     ...lost.map(({ node }) => `voter ${node} is not connected${risk}`),
-    ...witnesses
-      .filter(({ connected }) => !connected)
-      .map(({ node, voter }) => `witness ${node} is not connected${voter ? risk : ''}`),
+    ...witnesses.flatMap(({ node, voter, connected, fault }) => {
+      if (!connected) return `witness ${node} is not connected${voter ? risk : ''}`;
+      return fault === undefined ? [] : `witness ${node} ${fault}`;
+    }),
     ...failed.flatMap(({ check }) => (check === 'quorum' ? [] : `the check ${check} fails`)),
     ...faultsOfHome(status),
     ...members.filter((member) => !lost.includes(member)).flatMap(faultsOfMember),

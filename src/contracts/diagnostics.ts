@@ -104,7 +104,11 @@ export type Member = {
 };
 
 /** A witness has no Node, and so lacks the other fields of a Member. */
-export type Witness = Pick<Member, 'node' | 'connected' | 'version'> & { readonly voter: boolean };
+export type Witness = Pick<Member, 'node' | 'connected' | 'version'> & {
+  readonly voter: boolean;
+  /** What the leader has found wrong with the witness, such as "has no link to the leader". */
+  readonly fault?: string;
+};
 
 export type WorkloadCount = {
   readonly kind: string;

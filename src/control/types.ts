@@ -32,6 +32,8 @@ export type WitnessStatus = Pick<
 > & {
   /** False while it catches up, and while the cluster has an odd number of voters without it. */
   readonly voter: boolean;
+  /** What the leader has found wrong with the witness, such as "has no link to the leader". */
+  readonly fault?: string;
   readonly metered?: true;
 };
 

@@ -57,6 +57,10 @@ const CASES: Record<string, readonly [Partial<CheckedStatus>, ...faults: string[
     { ...nodes({}, {}), ...witness(LOST) },
     `witness w is not connected ${RISK}`,
   ],
+  'the witness is connected, but has a fault': [
+    { ...nodes({}, {}), ...witness({ fault: 'has no link to the leader' }) },
+    'witness w has no link to the leader',
+  ],
   'one without a vote is lost': [
     { ...nodes({}), ...witness({ ...LOST, voter: false }) },
     'witness w is not connected',

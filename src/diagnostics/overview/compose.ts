@@ -137,32 +137,40 @@ function lostVoters(self: string, members: readonly Member[], survey: Survey): P
 }
 
 function witnessesOf({ witnesses = [] }: ClusterState['status']): Witness[] {
-  return witnesses.map(({ node, voter, connected, version }) => ({
+  return witnesses.map(({ node, voter, connected, fault, version }) => ({
     node,
     voter,
     connected,
+    ...(fault !== undefined && { fault }),
     ...(version !== undefined && { version }),
   }));
 }
 
 /**
- * Returns a problem for each unreachable witness. A witness has no Node object, so the subject is
- * the node that cannot reach it.
+ * Returns a problem for each witness that is unreachable or has a fault. A witness has no Node
+ * object, so the subject is the node that reports the problem.
  */
 export function lostWitnesses(
   node: string,
   witnesses: readonly Omit<Witness, 'version'>[],
 ): Problem[] {
   return witnesses
-    .filter(({ connected }) => !connected)
-    .map(({ node: name, voter }) => ({
+    .filter(({ connected, fault }) => !connected || fault !== undefined)
+    .map(({ node: name, voter, connected, fault }) => ({
       subject: nodeRef(node),
       severity: voter ? 'error' : 'warning',
-      reason: 'WitnessUnreachable',
+      reason: connected ? 'WitnessImpaired' : 'WitnessUnreachable',
       part: name,
-      cause: `${node} cannot reach the witness ${name}${voter ? ', which is a voter' : ''}`,
+      cause: connected
+        ? `The witness ${name}${voter ? ', which is a voter,' : ''} ${fault}`
+        : `${node} cannot reach the witness ${name}${voter ? ', which is a voter' : ''}`,
       remedies: [
-        { text: `Check that it runs, on ${name}`, command: 'skein witness list' },
+        {
+          text: connected
+            ? `Check the disk and the network of ${name}`
+            : `Check that it runs, on ${name}`,
+          command: 'skein witness list',
+        },
         { text: 'If it is gone for good, remove it', command: shell('skein', 'remove', name) },
       ],
       affected: [],

@@ -12,6 +12,7 @@ import type {
 import { isoSeconds } from '../../lib/iso-seconds.ts';
 import { readMembers } from '../../membership/members.ts';
 import { podRangeUsage } from '../../membership/pod-ranges.ts';
+import { readWitnessFaults } from '../../membership/witness-faults.ts';
 import { readWitnesses, witnessAddresses } from '../../membership/witness-records.ts';
 import { readWorkers, type WorkerRecord } from '../../membership/worker-records.ts';
 import { phaseEndMs } from '../../rotation/decide.ts';
@@ -40,12 +41,14 @@ export function reportStatus(
   const voting = new Set([...voters, ...votersOutgoing]);
   const rotation = reportRotation(store);
   const leader = members.find(({ peer }) => peer === status.leader);
+  const faults = readWitnessFaults(store, status.term);
   const witnesses = (members.length > 0 ? readWitnesses(store) : (cluster.witnesses ?? [])).map(
     ({ node, peer, ...place }): WitnessStatus => ({
       node,
       peer,
       voter: voting.has(peer),
       connected: connected.has(peer),
+      ...(faults[peer] !== undefined && { fault: faults[peer] }),
       addresses: witnessAddresses({ node, peer, ...place }),
       ...(mesh.peers().some((one) => one.peer === peer && one.metered) && { metered: true }),
       ...levelsOf(understood.get(peer)),
