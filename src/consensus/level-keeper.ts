@@ -11,7 +11,8 @@ import { hasCode, messageOf, SkeinError } from '../lib/errors.ts';
 import type { Logger } from '../lib/logger.ts';
 import type { Mesh } from '../mesh/types.ts';
 import { encodeGroupCommand } from './group-command.ts';
-import { commonLevel, FIRST_LEVELS, type LevelRange, parseLevels } from './versions.ts';
+import type { VersionedMachine } from './versioned-machine.ts';
+import { commonLevel, FIRST_LEVELS, type LevelRange, OUR_LEVELS, parseLevels } from './versions.ts';
 
 /** The RPC method that returns a member's levels. */
 const LEVELS_METHOD = 'consensus.levels';
@@ -68,6 +69,16 @@ type Hold = {
   readonly readBarrier: () => Promise<void>;
 };
 
+type MemberParts = Pick<
+  LevelKeeperComponents,
+  'mesh' | 'clock' | 'logger' | 'propose' | 'onFatal'
+> & {
+  readonly stateMachine: Pick<VersionedMachine, 'level' | 'fault'>;
+  readonly readBarrier: () => Promise<void>;
+  readonly isWitness: (peer: NodeId) => boolean;
+};
+
+const RAISE_AFTER_MS = 30_000;
 const ASK_DEADLINE_MS = 5_000;
 /** Interval of checks, and of repeated proposals of an entry that was not committed. */
 const ROUND_MS = 500;
@@ -78,6 +89,25 @@ const PROPOSE_AGAIN_MS = 5_000;
  * any release connects before its consensus has started.
  */
 const NOT_SERVED: MemberLevels = { ...FIRST_LEVELS, product: '' };
+
+/** Returns the level keeper of a member, with the defaults stated at LevelOptions. */
+export function createLevelKeeper(parts: MemberParts, options: LevelOptions = {}): LevelKeeper {
+  const { stateMachine, readBarrier, isWitness } = parts;
+  const { understood = OUR_LEVELS, product = 'unnamed', isHeld, isOnTrial } = options;
+  return new LevelKeeper(
+    {
+      ...parts,
+      level: () => stateMachine.level,
+      isOnTrial,
+      hold: isHeld && { isHeld, readBarrier },
+      // A witness is not trusted, so the level that it reports must not make a replica stop. The
+      // replica learns the true level from the log.
+      fault: (level, peer) => (isWitness(peer) ? undefined : stateMachine.fault(level)),
+    },
+    { ...understood, product },
+    options.raiseAfterMs ?? RAISE_AFTER_MS,
+  );
+}
 
 export class LevelKeeper {
   readonly #components: LevelKeeperComponents;

@@ -24,7 +24,7 @@ import { Forwarder, PROPOSE_METHOD, serveProposals } from './forwarding.ts';
 import { encodeGroupCommand } from './group-command.ts';
 import { LeaderDuties } from './leader-duties.ts';
 import { Leadership } from './leadership.ts';
-import { LevelKeeper, type LevelReport } from './level-keeper.ts';
+import { createLevelKeeper, type LevelKeeper, type LevelReport } from './level-keeper.ts';
 import { ForkGuard } from './lineage/fork-guard.ts';
 import { unfitOf } from './membership.ts';
 import { MessageFlow } from './message-flow.ts';
@@ -50,7 +50,6 @@ import {
 import type { VersionedMachine } from './versioned-machine.ts';
 import {
   INTEGRITY_LEVEL,
-  OUR_LEVELS,
   QUIET_LEVEL,
   REMEMBERING_LEVEL,
   requireLevel,
@@ -59,7 +58,6 @@ import {
 import { WitnessBoundary } from './witness-boundary/boundary.ts';
 
 const READ_DEADLINE_MS = 5_000;
-const RAISE_AFTER_MS = 30_000;
 
 /** What a witness does differently; see witness/witness.ts. */
 export type WitnessRole = {
@@ -234,7 +232,16 @@ export class Member implements ConsensusMember {
       timing,
       options.membership,
     );
-    this.#levels = this.#createLevelKeeper();
+    this.#levels = createLevelKeeper(
+      {
+        ...components,
+        readBarrier: () => this.readBarrier(),
+        propose: (data) => void this.#append([data]),
+        isWitness: (peer) => this.#boundary.isWitness(peer),
+        onFatal: (error) => this.#onFatal(error),
+      },
+      options.levels,
+    );
     this.#flow = new MessageFlow({
       boundary: this.#boundary,
       forkGuard: this.#forkGuard,
@@ -288,35 +295,6 @@ export class Member implements ConsensusMember {
         onFatal: (error) => this.#onFatal(error),
       },
       initial,
-    );
-  }
-
-  #createLevelKeeper(): LevelKeeper {
-    const { mesh, stateMachine, clock, logger } = this.#components;
-    const {
-      understood = OUR_LEVELS,
-      product = 'unnamed',
-      raiseAfterMs,
-      isHeld,
-      isOnTrial,
-    } = this.#options.levels ?? {};
-    return new LevelKeeper(
-      {
-        mesh,
-        clock,
-        logger,
-        level: () => stateMachine.level,
-        isOnTrial,
-        hold: isHeld && { isHeld, readBarrier: () => this.readBarrier() },
-        propose: (data) => void this.#append([data]),
-        // A witness is not trusted, so the level that it reports must not make a replica stop. The
-        // replica learns the true level from the log.
-        fault: (level, peer) =>
-          this.#boundary.isWitness(peer) ? undefined : stateMachine.fault(level),
-        onFatal: (error) => this.#onFatal(error),
-      },
-      { ...understood, product },
-      raiseAfterMs ?? RAISE_AFTER_MS,
     );
   }
 

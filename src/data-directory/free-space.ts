@@ -21,8 +21,8 @@ export type FreeSpaceOptions = {
   readonly directory: string;
   /** Free bytes below which new objects are refused; 0: never refuse. */
   readonly reserveBytes: number;
-  /** Called when free space falls below the reserve, and again every minute while it is. */
-  readonly onShort?: () => void;
+  /** Called when a shortage begins or ends. */
+  readonly onChange?: () => void;
 };
 
 /** Free space that is below the reserve. */
@@ -94,7 +94,9 @@ export class FreeSpace implements WriteGate {
   async #measure(): Promise<void> {
     const { log, freeBytes = askKernel } = this.#components;
     try {
+      const wasShort = this.shortage() !== undefined;
       this.#freeBytes = await freeBytes(this.#options.directory);
+      if (wasShort !== (this.shortage() !== undefined)) this.#options.onChange?.();
       this.#report();
     } catch (error) {
       // Without a result writes are not refused; the log reports its own errors.
@@ -120,7 +122,6 @@ export class FreeSpace implements WriteGate {
     if (nowMs - this.#toldMs < REMIND_MS) return;
     this.#toldMs = nowMs;
     log.error({}, problem);
-    this.#options.onShort?.();
   }
 }
 

@@ -4,6 +4,8 @@
  * addresses. A copy on disk is used at the next start, before the replicated state is available.
  */
 
+import type { Node } from '../../agents/common/kinds.ts';
+import { mayLead } from '../../agents/common/node-health.ts';
 import type { MemberRecord, WitnessRecord } from '../data-directory/data-dir.ts';
 import { SkeinError } from '../lib/errors.ts';
 import type { Mesh } from '../mesh/types.ts';
@@ -52,15 +54,16 @@ export function readMemberList(store: StoreReader): MemberList {
 /** The label of a Node with its failure domain. */
 export const ZONE_LABEL = 'topology.kubernetes.io/zone';
 
-/** Returns all members by peer id, with the zone label of their Nodes. */
-export function memberZones(store: StoreReader): ReadonlyMap<string, { zone: string | undefined }> {
+/** What a member's Node says about the member's place among the voters. */
+export type MemberPlace = { readonly zone: string | undefined; readonly mayLead: boolean };
+
+/** Returns all members by peer id, with the zone label and the verdict of their Nodes. */
+export function memberPlaces(store: StoreReader): ReadonlyMap<string, MemberPlace> {
   return new Map(
-    readMembers(store).map(({ peer, node }) => {
-      const found = store.get(objectKey({ group: '', plural: 'nodes', name: node }));
-      const { metadata } = (found?.object ?? {}) as {
-        metadata?: { labels?: Readonly<Record<string, string>> };
-      };
-      return [peer, { zone: metadata?.labels?.[ZONE_LABEL] }];
+    readMembers(store).map(({ peer, node: name }) => {
+      const found = store.get(objectKey({ group: '', plural: 'nodes', name }));
+      const node = (found?.object ?? {}) as Partial<Node>;
+      return [peer, { zone: node.metadata?.labels?.[ZONE_LABEL], mayLead: mayLead(node) }];
     }),
   );
 }

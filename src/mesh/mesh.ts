@@ -24,6 +24,7 @@ import type { Roles } from './link-pace.ts';
 import { type MeshFacts, registerMeshMetrics } from './mesh-metrics.ts';
 import { NonMembers } from './non-members.ts';
 import type { OnDemandMesh, OnDemandPeer } from './on-demand.ts';
+import { ECHO_METHOD } from './packet-size-watch.ts';
 import { PathTable } from './path-table.ts';
 import type { PathListener, PathMesh, PeerPath } from './paths.ts';
 import { PeerAddresses, type PeerAddressesOptions } from './peer-addresses.ts';
@@ -182,6 +183,7 @@ class Libp2pMesh implements MeshNode {
       answerHello: (...hello) => this.#started?.nonMembers.answerHello(...hello) ?? false,
     });
     this.serve(ADDRESSES_METHOD, (body, from) => this.#peerAddresses.serve(body, from));
+    this.serve(ECHO_METHOD, async (body) => body);
   }
 
   async start({

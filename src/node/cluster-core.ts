@@ -4,14 +4,13 @@
  */
 
 import type { StartedConsensus } from '../consensus/relay/relayed-consensus.ts';
-import type { Consensus } from '../consensus/types.ts';
+import type { Evidence } from '../contracts/node-health.ts';
 import { type ClusterFile, type DataPaths, logDirectory } from '../data-directory/data-dir.ts';
 import { FreeSpace } from '../data-directory/free-space.ts';
 import { clearMachineRecord } from '../data-directory/machine-record.ts';
 import { Keyring } from '../encryption/keyring.ts';
 import { DEFAULT_KINDS, encodeRecord, newRecord } from '../encryption/record.ts';
 import type { Clock } from '../lib/clock.ts';
-import { messageOf } from '../lib/errors.ts';
 import type { Logger } from '../lib/logger.ts';
 import type { Registry } from '../lib/metrics.ts';
 import type { Random } from '../lib/random.ts';
@@ -29,6 +28,7 @@ import { VotersFreeSpace } from '../membership/voters-free-space.ts';
 import { readExchangeKey } from '../mesh/identity-keys.ts';
 import type { Refusal } from '../mesh/introduction.ts';
 import type { JoinableMesh } from '../mesh/mesh.ts';
+import { PacketSizeWatch } from '../mesh/packet-size-watch.ts';
 import { followPhase } from '../rotation/record.ts';
 import { followWitnessKeys } from '../rotation/witness-keys.ts';
 import { cidrsOf } from '../settings/cluster-cidrs.ts';
@@ -53,6 +53,7 @@ export type ClusterCoreComponents = {
   readonly random: Random;
   readonly log: Logger;
   readonly metrics: Registry;
+  readonly evidence: Evidence;
   readonly signal: AbortSignal;
   readonly thread: ConsensusThread;
   /** Called when the node must stop: a failed disk, a violated invariant. */
@@ -74,7 +75,7 @@ export type ClusterCore = OwnAddresses & {
   readonly quota: SpaceQuota;
   readonly freeSpace: FreeSpace;
   readonly votersFreeSpace: VotersFreeSpace;
-  /** Stops the updates to the consensus thread. */
+  /** Stops the updates to the consensus thread, and the watches of peers and links. */
   readonly unfollow: () => void;
 };
 
@@ -136,7 +137,7 @@ export async function openCluster(
   // every object.
   const unfollowFacts = followMemberFacts(
     { state, clock },
-    { facts: introduce, zones: (zones) => thread.tellZones(zones) },
+    { facts: introduce, places: (places) => thread.tellPlaces(places) },
   );
   followPhase(state, keyring);
   const unfollowKeys = followWitnessKeys(state, keyring, (keys) => thread.tellWitnessKeys(keys));
@@ -145,6 +146,7 @@ export async function openCluster(
   void consensus.replayed.then(() => thread.followSightings((seen) => refusedPeers.observe(seen)));
   const site = new SiteOverlaps(components, await guardedRanges(cluster, config.cniConfDir));
   await site.refresh();
+  const packetSizes = new PacketSizeWatch({ ...components, mesh });
   return {
     ...completeAddresses(config.advertiseAddress, cidrsOf(cluster).clusterCidrs),
     cluster,
@@ -156,6 +158,7 @@ export async function openCluster(
       unfollowFacts();
       unfollowKeys();
       refusedPeers.stop();
+      packetSizes.stop();
     },
     state,
     supersession,
@@ -168,7 +171,7 @@ type Replica = Pick<ClusterCore, 'mesh' | 'consensus' | 'state'> & { readonly di
 
 /** Creates the store with the gates that refuse growth: its quota, and free disk space. */
 async function openStore(
-  { clock, random, log, metrics }: ClusterCoreComponents,
+  { clock, random, log, metrics, evidence, thread }: ClusterCoreComponents,
   config: BootstrapOptions['config'],
   { mesh, consensus, state, directory }: Replica,
 ): Promise<Pick<ClusterCore, 'store' | 'quota' | 'freeSpace' | 'votersFreeSpace'>> {
@@ -178,29 +181,24 @@ async function openStore(
     {
       directory,
       reserveBytes: config.diskReserveMib * 1024 ** 2,
-      onShort: () => void transferFromFullDisk(consensus, log),
+      onChange: tellUnfitness,
     },
   );
+  // A nearly full disk is no symptom, since pods run well on it, but a leader's disk takes every
+  // write. An outdated state does not count: without a leader every node has one, and it is current
+  // once the node leads.
+  function tellUnfitness(): void {
+    const isImpaired = evidence.symptoms().some(({ part }) => part !== 'cluster-state');
+    thread.tellOwnUnfitness(isImpaired || freeSpace.shortage() !== undefined);
+  }
+  evidence.onChange(tellUnfitness);
+  tellUnfitness();
   const votersFreeSpace = new VotersFreeSpace({ mesh, consensus, store: state, freeSpace });
   const gates = [quota, freeSpace, votersFreeSpace];
   const store = createReplicatedStore({ state, consensus, clock, random, gates });
   registerStoreMetrics(metrics, { store, quota, freeSpace });
   await freeSpace.start();
   return { store, quota, freeSpace, votersFreeSpace };
-}
-
-/** Transfers leadership away from a nearly full disk: the leader's disk takes every write. */
-async function transferFromFullDisk(consensus: Consensus, log: Logger): Promise<void> {
-  const { role, confState } = consensus.status();
-  if (role !== 'leader' || confState.voters.length < 2) return;
-  try {
-    await consensus.transferLeadership();
-  } catch (error) {
-    log.warn(
-      { error: messageOf(error) },
-      'no voter could take over from a leader without free disk space',
-    );
-  }
 }
 
 /** Returns the handler for a member that refuses this one's hello message. */

@@ -19,7 +19,7 @@ import type { Family } from '../lib/instruments.ts';
 import type { Logger, LogLevel } from '../lib/logger.ts';
 import type { Sightings } from '../membership/integrity/refused-peers.ts';
 import { type MeshSelf, RelayedMesh } from '../mesh/relay/relayed-mesh.ts';
-import type { ConsensusStart, MeshStart, WorkerData, Zones } from './consensus-worker.ts';
+import type { ConsensusStart, MeshStart, Places, WorkerData } from './consensus-worker.ts';
 
 export type ConsensusThreadOptions = {
   readonly log: Logger;
@@ -51,8 +51,13 @@ export interface ConsensusThread {
    * there are any.
    */
   followSightings(listener: (sightings: Sightings) => void): void;
-  /** Updates the members' zones. */
-  tellZones(zones: Zones): void;
+  /** Updates the members' zones, and which of them may lead. */
+  tellPlaces(places: Places): void;
+  /**
+   * Says whether this node knows of a reason why it should not lead. That takes effect before any
+   * verdict on its Node, which a broken leader may be unable to commit.
+   */
+  tellOwnUnfitness(isUnfit: boolean): void;
   /** Updates the keys for witnesses; see `WitnessKeys`. */
   tellWitnessKeys(keys: readonly Uint8Array[]): void;
   /** Reads the consensus thread's metrics. */
@@ -107,7 +112,8 @@ export function startConsensusThread(options: ConsensusThreadOptions): Consensus
       );
     },
     followSightings: collectSightings(calls),
-    tellZones: (zones) => calls.tell('zones', zones),
+    tellPlaces: (places) => calls.tell('places', places),
+    tellOwnUnfitness: (isUnfit) => calls.tell('own-unfitness', isUnfit),
     tellWitnessKeys: (keys) => calls.tell('witness-keys', keys),
     metrics: async () => (await calls.call('metrics', [])) as Family[],
     releaseHeaps: () => {

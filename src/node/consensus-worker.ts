@@ -29,6 +29,7 @@ import { raiseThreadPriority } from '../lib/linux/thread-priority.ts';
 import { createLogger, type LogLevel } from '../lib/logger.ts';
 import { Registry } from '../lib/metrics.ts';
 import { entropyRandom } from '../lib/random.ts';
+import type { MemberPlace } from '../membership/members.ts';
 import { multicastBeacon } from '../mesh/beacon-socket.ts';
 import { createMesh, type MeshNode } from '../mesh/mesh.ts';
 import { relayMesh } from '../mesh/relay/mesh-relay.ts';
@@ -53,8 +54,8 @@ export type MeshStart = {
   readonly metered?: boolean;
 };
 
-/** The members' zones, as sent between the threads. */
-export type Zones = readonly (readonly [peer: string, zone: string | undefined])[];
+/** The members' places, as sent between the threads. */
+export type Places = readonly (readonly [peer: string, place: MemberPlace])[];
 
 export type ConsensusStart = Pick<ConsensusOptions, 'bootstrap' | 'reads' | 'snapshots'> & {
   /** The data directory, for errors of its disk. */
@@ -82,7 +83,9 @@ watchLoop({ log: logger, metrics }, { name: 'consensus', beats });
 let mesh: MeshNode | undefined;
 let linkReports: LinkReports | undefined;
 let isMetered = false;
-let zones: Zones = [];
+let places: Places = [];
+let isUnfit = false;
+let unfit: ReadonlySet<string> = new Set();
 let witnessKeys: readonly Uint8Array[] = [];
 
 calls.serve('start.mesh', async ([settings]): Promise<MeshSelf> => {
@@ -107,8 +110,13 @@ calls.serve('start.mesh', async ([settings]): Promise<MeshSelf> => {
   relayMesh(started, calls);
   return { self: started.self, incarnation: started.incarnation, addresses: started.addresses() };
 });
-calls.listen('zones', ([now]) => {
-  zones = now as Zones;
+calls.listen('places', ([now]) => {
+  places = now as Places;
+  unfit = unfitMembers();
+});
+calls.listen('own-unfitness', ([now]) => {
+  isUnfit = now === true;
+  unfit = unfitMembers();
 });
 calls.listen('witness-keys', ([keys]) => {
   witnessKeys = keys as readonly Uint8Array[];
@@ -146,7 +154,11 @@ calls.serve('start.consensus', async ([settings]) => {
       {
         ...options,
         levels: { product, isHeld: async () => (await calls.call('level.held', [])) === true },
-        membership: { ...(votersMax && { votersMax }), directory: () => memberFacts(started) },
+        membership: {
+          ...(votersMax && { votersMax }),
+          directory: () => memberFacts(started),
+          unfit: () => unfit,
+        },
         onFatal: (error) => tellFatal(unusable(root, error)),
       },
     );
@@ -165,7 +177,7 @@ function memberFacts(started: MeshNode): ReadonlyMap<string, MemberFacts> {
   const metered = new Set(started.peers().flatMap((one) => (one.metered ? [one.peer] : [])));
   if (isMetered) metered.add(started.self);
   const facts = new Map<string, MemberFacts>(
-    zones.map(([peer, zone]) => [
+    places.map(([peer, { zone }]) => [
       peer,
       { zone, metered: metered.has(peer), links: linkReports?.of(peer) },
     ]),
@@ -177,6 +189,12 @@ function memberFacts(started: MeshNode): ReadonlyMap<string, MemberFacts> {
     if (witness) facts.set(peer, { metered: metered.has(peer), witness });
   }
   return facts;
+}
+
+function unfitMembers(): ReadonlySet<string> {
+  const peers = new Set(places.flatMap(([peer, { mayLead }]) => (mayLead ? [] : [peer])));
+  if (isUnfit && mesh !== undefined) peers.add(mesh.self);
+  return peers;
 }
 
 function tellFatal(error: unknown): void {

@@ -1,26 +1,26 @@
 /**
  * The part of the replicated state that the consensus thread needs: the newest start of each
- * member, members superseded by a recovery, and the members' zones. It is sent at every change,
- * since this thread may be busy when it is needed.
+ * member, members superseded by a recovery, and what their Nodes say about zone and fitness. It
+ * is sent at every change, since this thread may be busy when it is needed.
  */
 
 import type { ClusterFile } from '../data-directory/data-dir.ts';
 import type { Clock, Timer } from '../lib/clock.ts';
 import { JOIN_TOKENS_PREFIX } from '../membership/joining/join-tokens.ts';
 import { SUPERSEDED_PREFIX, type SupersededRecord } from '../membership/joining/superseded.ts';
-import { MEMBERS_PREFIX, memberZones, readMembers } from '../membership/members.ts';
+import { MEMBERS_PREFIX, memberPlaces, readMembers } from '../membership/members.ts';
 import { readWitnesses, WITNESSES_PREFIX } from '../membership/witness-records.ts';
 import { nextStart } from '../mesh/introduction.ts';
 import type { MemberFacts } from '../mesh/relay/mesh-relay.ts';
 import { listNewest, resourcePrefix } from '../store/keys.ts';
 import type { StoreReader } from '../store/types.ts';
-import type { Zones } from './consensus-worker.ts';
+import type { Places } from './consensus-worker.ts';
 
 /**
- * How long changes of Nodes are batched before the zones are read again. Nodes change often, but
- * their zones hardly ever.
+ * How long changes of Nodes are batched before they are read again. Nodes change often, but their
+ * zones and their fitness hardly ever.
  */
-const ZONES_PAUSE_MS = 500;
+const PLACES_PAUSE_MS = 500;
 
 /**
  * Returns the facts by which hello messages are checked. Before the state is restored, the members
@@ -61,35 +61,35 @@ export function memberFacts(
 }
 
 /**
- * Calls `tell.facts` and `tell.zones` now and after each change. Returns the function that
+ * Calls `tell.facts` and `tell.places` now and after each change. Returns the function that
  * stops it.
  */
 export function followMemberFacts(
   { state, clock }: { readonly state: StoreReader; readonly clock: Clock },
-  tell: { readonly facts: () => void; readonly zones: (zones: Zones) => void },
+  tell: { readonly facts: () => void; readonly places: (places: Places) => void },
 ): () => void {
   let told = '';
   let pause: Timer | undefined;
-  const tellZones = () => {
+  const tellPlaces = () => {
     pause = undefined;
-    const zones: Zones = [...memberZones(state)].map(([peer, { zone }]) => [peer, zone]);
-    const text = JSON.stringify(zones);
-    if (text !== told) tell.zones(zones);
+    const places: Places = [...memberPlaces(state)];
+    const text = JSON.stringify(places);
+    if (text !== told) tell.places(places);
     told = text;
   };
-  const tellZonesSoon = () => {
-    pause ??= clock.after(ZONES_PAUSE_MS, tellZones);
+  const tellPlacesSoon = () => {
+    pause ??= clock.after(PLACES_PAUSE_MS, tellPlaces);
   };
   const onMembers = () => {
     tell.facts();
-    tellZones();
+    tellPlaces();
   };
   const watches = [
     state.watch(MEMBERS_PREFIX, undefined, onMembers),
     state.watch(WITNESSES_PREFIX, undefined, tell.facts),
     state.watch(SUPERSEDED_PREFIX, undefined, tell.facts),
     state.watch(JOIN_TOKENS_PREFIX, undefined, tell.facts),
-    state.watch(resourcePrefix('', 'nodes'), undefined, tellZonesSoon),
+    state.watch(resourcePrefix('', 'nodes'), undefined, tellPlacesSoon),
   ];
   onMembers();
   return () => {

@@ -12,6 +12,7 @@ import { dataPaths, readNodeFile, takeDataDir, unusable } from '../data-director
 import { maybeSaveRefusal, requireNoRefusal } from '../data-directory/lasting-refusal.ts';
 import type { Feature } from '../extension/feature.ts';
 import { NodeEvidence } from '../health/node-evidence.ts';
+import { watchProcessor } from '../health/processor-watch.ts';
 import { cleanUpHost } from '../host/cleanup.ts';
 import { checkPorts } from '../host/free-ports.ts';
 import { releaseAfterStart } from '../host/idle-memory.ts';
@@ -23,6 +24,7 @@ import { GracefulShutdown, SYSTEMD } from '../host/shutdown/graceful-shutdown.ts
 import { volumesIn } from '../host/shutdown/volumes.ts';
 import { systemClock } from '../lib/clock.ts';
 import { hasCode, type SkeinError } from '../lib/errors.ts';
+import { LoopMeter } from '../lib/event-loop/loop-meter.ts';
 import { watchLoop } from '../lib/event-loop/loop-watch.ts';
 import { forbidCoreDumps } from '../lib/linux/core-dumps.ts';
 import type { Logger } from '../lib/logger.ts';
@@ -103,6 +105,12 @@ export async function startNode(config: NodeConfig, options: StartOptions): Prom
   const stops = new StopList(log, shared.clock);
   const loopWatch = watchLoop(shared, { name: 'api', beats: role.beats });
   stops.add('event loop watch', async () => loopWatch.stop());
+  const meter = new LoopMeter(0);
+  const endProcessorWatch = watchProcessor({ ...shared, meter });
+  stops.add('processor watch', async () => {
+    endProcessorWatch();
+    meter.close();
+  });
   const removal = new AbortController();
   const onRemoved = (error: SkeinError) => removal.abort(error);
   const endAsRemoved = async (): Promise<void> => {

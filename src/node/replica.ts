@@ -16,6 +16,7 @@ import { isHub } from '../membership/hub-key.ts';
 import { startStateCheck } from '../membership/integrity/state-check.ts';
 import { startMembership } from '../membership/joining/membership.ts';
 import { removeWitness } from '../membership/removal.ts';
+import { watchWitnessFaults } from '../membership/witness-faults.ts';
 import { serveWitnesses } from '../membership/witnesses.ts';
 import { serveClocks, withAgreedClock } from './clocks.ts';
 import { type ClusterCore, openCluster } from './cluster-core.ts';
@@ -39,7 +40,7 @@ async function startReplica(bare: Starting, thread: ConsensusThread): Promise<Ru
   const starting = withAgreedClock(bare);
   const { config, paths, shared, stops, signal, begin, given, token, onRemoved, onFatal } =
     starting;
-  const { clock, random, log, metrics } = shared;
+  const { clock, random, log, metrics, evidence } = shared;
   const features = await loadForReplica(starting.features);
   const core = await openCluster(
     {
@@ -47,6 +48,7 @@ async function startReplica(bare: Starting, thread: ConsensusThread): Promise<Ru
       random,
       log,
       metrics,
+      evidence,
       signal,
       thread,
       onFatal: (error) => {
@@ -89,6 +91,8 @@ async function startReplica(bare: Starting, thread: ConsensusThread): Promise<Ru
   const group = { ...core, clock, log, clusterId: core.cluster.clusterId };
   const endWitnesses = serveWitnesses({ ...group, remove: (one) => removeWitness(group, one) });
   stops.add('witnesses', async () => endWitnesses());
+  const endWitnessFaults = watchWitnessFaults(group);
+  stops.add('faults of witnesses', async () => endWitnessFaults());
   const endStateCheck = startStateCheck(group);
   stops.add('state check', async () => endStateCheck());
   checkApiAddress(core, config);

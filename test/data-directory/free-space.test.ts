@@ -18,7 +18,7 @@ t.test(
     let told = 0;
     const room = new FreeSpace(
       { clock, store: createLocalStore(), log: silentLogger, freeBytes: async () => free },
-      { directory: '/data', reserveBytes: 128 * MIB, onShort: () => told++ },
+      { directory: '/data', reserveBytes: 128 * MIB, onChange: () => told++ },
     );
     t.equal(room.refuse(GROWTH), undefined, 'not before it has looked');
     await room.start();
@@ -38,11 +38,12 @@ t.test(
       clock.advance(2_000);
       await settle();
     }
-    t.equal(told, 2, 'told once a minute');
+    t.equal(told, 1, 'told once for each shortage');
     free = 500 * MIB;
     clock.advance(2_000);
     await settle();
     t.equal(room.problem(), undefined, 'it recovers by itself');
+    t.equal(told, 2, 'and told of the end');
     room.stop();
     t.equal(clock.msToNext(), undefined);
   },

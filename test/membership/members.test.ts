@@ -5,7 +5,7 @@ import {
   deleteMember,
   followMembers,
   memberOfNode,
-  memberZones,
+  memberPlaces,
   putMember,
   readMembers,
 } from '../../src/membership/members.ts';
@@ -135,28 +135,34 @@ t.test(
   },
 );
 
-t.test('members: the zones are those of the Node labels', async (t) => {
+t.test('members: zones and fitness are those of the Nodes', async (t) => {
   const store = createLocalStore();
-  t.equal(memberZones(store).size, 0, 'nothing is said before anybody is known');
+  t.equal(memberPlaces(store).size, 0, 'nothing is said before anybody is known');
   await putMember(store, record('p1', 'node1'));
   await putMember(store, record('p2', 'node2'));
   await putMember(store, record('p3', 'node3'));
-  const node = (labels: object) => Buffer.from(JSON.stringify({ metadata: { labels } }));
+  const node = (labels: object, status = 'False') =>
+    Buffer.from(
+      JSON.stringify({
+        metadata: { labels },
+        status: { conditions: [{ type: 'Impaired', status }] },
+      }),
+    );
   const put = (name: string, value: Buffer) =>
     ({ op: 'put', key: `/core/nodes//${name}`, value, revisionOffset: -1 }) as const;
   await store.transact({
     checks: [],
     operations: [
       put('node1', node({ 'topology.kubernetes.io/zone': 'north' })),
-      put('node2', node({})),
+      put('node2', node({}, 'True')),
     ],
   });
   t.strictSame(
-    [...memberZones(store)],
+    [...memberPlaces(store)],
     [
-      ['p1', { zone: 'north' }],
-      ['p2', { zone: undefined }],
-      ['p3', { zone: undefined }],
+      ['p1', { zone: 'north', mayLead: true }],
+      ['p2', { zone: undefined, mayLead: false }],
+      ['p3', { zone: undefined, mayLead: true }],
     ],
   );
 });

@@ -8,7 +8,7 @@ import type { MemberRecord, NodeFile, WorkerFile } from '../../data-directory/da
 import { messageOf, SkeinError } from '../../lib/errors.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { parseGrant } from '../../membership/joining/join-grant.ts';
-import { followMembers, memberZones, ZONE_LABEL } from '../../membership/members.ts';
+import { followMembers, memberPlaces, ZONE_LABEL } from '../../membership/members.ts';
 import { currentCidrs, followCidrs } from '../../membership/second-family.ts';
 import { REMOVED_METHOD } from '../../membership/witness-protocol.ts';
 import type { OnDemandMesh } from '../../mesh/on-demand.ts';
@@ -71,7 +71,7 @@ export class WorkerMembership {
     const { copy } = this.#components;
     const { peer, node, members } = this.#file;
     const own = copy.get(keyOf('Node', node))?.object as Node | undefined;
-    const zones = memberZones(copy);
+    const zones = memberPlaces(copy);
     return orderHomes(
       { peer, zone: own?.metadata.labels?.[ZONE_LABEL] },
       members.map((member) => ({ peer: member.peer, zone: zones.get(member.peer)?.zone })),
