@@ -93,7 +93,7 @@ export class RaftLog {
     return this.tail.has('config', this.#firstUnconfigured, this.#commit);
   }
 
-  /** Returns the committed membership changes that are not in effect; the caller must adopt them. */
+  /** Returns the committed membership changes not in effect yet; the caller must adopt them. */
   takeUnappliedConfigs(): Entry[] {
     const configs: Entry[] = [];
     for (let index = this.#firstUnconfigured; index <= this.#commit; index++) {

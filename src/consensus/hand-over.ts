@@ -29,7 +29,7 @@ export type HandOverComponents = {
   readonly unfit: () => ReadonlySet<NodeId>;
 };
 
-export type HandOverFacts = {
+type HandOverFacts = {
   readonly status: RaftStatus;
   readonly problem: Unfitness;
   /** The answers of the voters; a voter that gave none is missing. */
@@ -38,7 +38,7 @@ export type HandOverFacts = {
 };
 
 /** `targets`: the best first. `mayStepDown`: an election could find a better leader. */
-export type HandOverDecision = {
+type HandOverDecision = {
   readonly targets: readonly NodeId[];
   readonly mayStepDown: boolean;
 };
@@ -48,7 +48,7 @@ export type HandOverDecision = {
  * only picks a target that lacks at most this many committed entries.
  */
 const LAG_MAX = 500;
-/** A leader that still works waits this long, so that a fault that all members share shows in all. */
+/** A leader that still works waits this long, so that a shared fault shows in every member. */
 const SETTLE_MS = 1_000;
 /** The pause between attempts of a leader that still works, since each failed one costs writes. */
 const RETRY = { initialMs: 500, maxMs: 16_000 };
@@ -59,7 +59,7 @@ const RETRY = { initialMs: 500, maxMs: 16_000 };
 const STEP_DOWN = { initialMs: 4_000, maxMs: 300_000 };
 
 /** Decides what a leader with a problem can do. Pure. */
-export function decideHandOver(facts: HandOverFacts): HandOverDecision {
+function decideHandOver(facts: HandOverFacts): HandOverDecision {
   const { status, problem, answers, unfit } = facts;
   const { id, confState } = status;
   // If too many disks hang for a quorum, no candidate gets enough votes, and no leader commits.
@@ -126,7 +126,7 @@ export class HandOver {
     use((core) => {
       const now = core.status();
       if (this.#episode !== episode || now.role !== 'leader' || now.term !== status.term) return;
-      // The status before the probe is used: a quorum check may just have marked all peers inactive.
+      // Use the earlier status: a quorum check may just have marked all peers inactive.
       this.#carryOut(core, episode, decideHandOver({ status, problem, answers, unfit: unfit() }));
     });
   }

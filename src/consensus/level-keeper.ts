@@ -11,7 +11,6 @@ import { hasCode, messageOf, SkeinError } from '../lib/errors.ts';
 import type { Logger } from '../lib/logger.ts';
 import type { Mesh } from '../mesh/types.ts';
 import { encodeGroupCommand } from './group-command.ts';
-import type { VersionedMachine } from './versioned-machine.ts';
 import { commonLevel, FIRST_LEVELS, type LevelRange, OUR_LEVELS, parseLevels } from './versions.ts';
 
 /** The RPC method that returns a member's levels. */
@@ -73,7 +72,7 @@ type MemberParts = Pick<
   LevelKeeperComponents,
   'mesh' | 'clock' | 'logger' | 'propose' | 'onFatal'
 > & {
-  readonly stateMachine: Pick<VersionedMachine, 'level' | 'fault'>;
+  readonly stateMachine: { readonly level: number; fault(level: number): SkeinError | undefined };
   readonly readBarrier: () => Promise<void>;
   readonly isWitness: (peer: NodeId) => boolean;
 };

@@ -18,8 +18,8 @@ type BenchOptions = MembershipOptions & { voters?: NodeId[]; learners?: NodeId[]
 
 /**
  * A group led by `a`, in which every member has LeaderDuties; `run` advances the time for all.
- * `world` holds the members with each fault: `impaired` ones alone know of theirs, while all members
- * know the `unfit` ones.
+ * `world` holds the members with each fault: `impaired` ones alone know of theirs, while all
+ * members know the `unfit` ones.
  */
 function bench({ voters = ['a', 'b', 'c'], learners = [], ...membership }: BenchOptions = {}) {
   const clock = new VirtualClock();

@@ -1,7 +1,7 @@
 /**
  * The liveness mode of TigerBeetle's simulator: right after the random faults a quorum is healed,
- * while the other members stay half broken and go on disturbing it. The quorum must serve writes and
- * reads within a bound, however long those faults last. A half-broken leader may stay, but only
+ * while the other members stay half broken and go on disturbing it. The quorum must serve writes
+ * and reads within a bound, however long those faults last. A half-broken leader may stay, but only
  * while it serves its own clients.
  *
  * Members of the quorum may be called unfit, and the main thread of one may be stuck: such members
@@ -39,8 +39,8 @@ const UNDER_WAY_MS = 1_000;
 const STUCK_MS = 2_000;
 
 /**
- * Ends the run with a failure if the quorum makes no progress. All faults end afterwards. `probe` is
- * a client that has not started yet: the others may be waiting for a member that has just hung.
+ * Ends the run with a failure if the quorum makes no progress. All faults end afterwards. `probe`
+ * is a client that has not started yet: the others may be waiting for a member that has just hung.
  */
 export async function requireProgressAmidFaults(
   components: LivenessComponents,

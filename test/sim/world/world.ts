@@ -45,7 +45,7 @@ export class World<Code = Product> {
   readonly touched = new Set<TurnTaker>();
   /** The liveness phase: machines and links are healthy and fast. */
   calm = false;
-  /** Members with a lasting fault: clients use them only as leaders, and they need not take over. */
+  /** Members with a lasting fault. Clients use them only while they lead. */
   readonly halfBroken = new Set<string>();
   /** Members that the verdicts on their Nodes would keep from leading. */
   readonly unfit = new Set<string>();
