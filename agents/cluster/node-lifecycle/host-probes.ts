@@ -12,7 +12,12 @@ const INTERVAL_MS = 750;
 /** An answer counts for this long: two probes in a row may be lost. */
 const ANSWER_VALID_MS = 2500;
 
-type Probed = { startedMs: number; answeredMs: number | undefined };
+type Probed = {
+  startedMs: number;
+  answeredMs: number | undefined;
+  /** True if a probe that began after the last answer has failed. */
+  hasFailed?: boolean;
+};
 
 export class HostProbes {
   readonly #probe: ProbeHost;
@@ -33,12 +38,18 @@ export class HostProbes {
     this.#probed.set(node, probed);
     void this.#probe(node).then((answered) => {
       if (answered) probed.answeredMs = this.#clock.monotonicMs();
+      if (answered || nowMs >= (probed.answeredMs ?? nowMs)) probed.hasFailed = !answered;
     });
   }
 
+  /**
+   * An old answer counts until a probe has failed. Otherwise a stall of the leader, during which it
+   * sends no probe, would take the node's pods out of their Services until its process returns.
+   */
   answers(node: string): boolean {
-    const answeredMs = this.#probed.get(node)?.answeredMs;
-    return answeredMs !== undefined && this.#clock.monotonicMs() - answeredMs <= ANSWER_VALID_MS;
+    const { answeredMs, hasFailed } = this.#probed.get(node) ?? {};
+    if (answeredMs === undefined) return false;
+    return !hasFailed || this.#clock.monotonicMs() - answeredMs <= ANSWER_VALID_MS;
   }
 
   /** Drops the answers of a node, also those of probes under way. */

@@ -4,6 +4,7 @@ import { blockingBudgets, podsToDrain } from '../../../../agents/cluster/common/
 import { isHostUp, NODE_SHUTTING_DOWN } from '../../../../agents/common/host-state.ts';
 import { isCordonedForReboot, rebootNoteOf } from '../../../../agents/common/node-maintenance.ts';
 import { TAINT_UNINITIALIZED } from '../../../../agents/common/taints.ts';
+import { isUndialable } from '../../../../agents/common/undialable.ts';
 import { networkFaultOf } from '../../../../agents/node/common/node-faults.ts';
 import { refusedRulesOf } from '../../../../agents/node/common/rules-condition.ts';
 import { HOUSEKEEPING_FAULTS } from '../../../../agents/node/common/standing-condition.ts';
@@ -249,10 +250,13 @@ function processDown(name: string): Finding {
 
 function hostDown(node: Node): Finding {
   const { name } = node.metadata;
+  const behindNat = isUndialable(node)
+    ? '. It is behind NAT, where only its Skein process can repair its tunnel: if that process is down, its pods may run, but are out of their Services'
+    : '';
   return {
     severity: 'critical',
     reason: 'HostDown',
-    cause: `Node ${name} is down or cut off: it sends no heartbeat, and its host does not answer`,
+    cause: `Node ${name} is down or cut off: it sends no heartbeat, and its host does not answer${behindNat}`,
     remedies: [
       { text: 'Start the machine or repair its network; it rejoins by itself' },
       {

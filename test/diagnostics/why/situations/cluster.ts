@@ -7,6 +7,7 @@ import {
   type ReportedReadiness,
 } from '../../../../agents/cluster/node-lifecycle/protocol.ts';
 import { NODE_SHUTTING_DOWN } from '../../../../agents/common/host-state.ts';
+import { UNDIALABLE_ANNOTATION } from '../../../../agents/common/undialable.ts';
 import type { ActorRef } from '../../../../src/actors/types.ts';
 import type { KindName } from '../../../../src/client/types.ts';
 import { refTo } from '../../../../src/diagnostics/why/common/refs.ts';
@@ -22,10 +23,16 @@ const cordon = (scene: Scene, unschedulable: boolean) =>
   patch(scene, 'Node', 'b', { spec: { unschedulable } });
 
 /** Node b fails under the real lifecycle controller, with a pod on it, and then recovers. */
-function failing(failure: { hostAnswers?: boolean; ready?: ReportedReadiness }) {
+function failing(failure: {
+  hostAnswers?: boolean;
+  ready?: ReportedReadiness;
+  isBehindNat?: boolean;
+}) {
   let isFailing = true;
   async function setUp(scene: Scene): Promise<void> {
     await serveWeb(scene);
+    const annotations = { [UNDIALABLE_ANNOTATION]: 'a' };
+    if (failure.isBehindNat) await patch(scene, 'Node', 'b', { metadata: { annotations } });
     const { client, clock, random, system, term } = scene.cluster;
     const probeHost = async () => failure.hostAnswers ?? false;
     const controller = createNodeLifecycleController(
@@ -118,6 +125,12 @@ export const CLUSTER: readonly Situation[] = [
     ...failing({}),
     reason: 'HostDown',
     cause: /Node b is down or cut off/,
+  },
+  {
+    name: 'a host behind NAT does not answer',
+    ...failing({ isBehindNat: true }),
+    reason: 'HostDown',
+    cause: /behind NAT.*its pods may run, but are out of their Services/,
   },
   {
     name: 'a Skein process is down',
