@@ -4,10 +4,9 @@
  */
 
 import { type IpFamily, ofFamily } from '../../../src/lib/ip.ts';
-import { isNodeReady, preferPodNetwork } from '../../common/host-state.ts';
+import { apiReplicas } from '../../common/api-replicas.ts';
 import type { EndpointSlice, Endpoints, Node, Service } from '../../common/kinds.ts';
 import { addressesOfNode } from '../../common/node-addresses.ts';
-import { isWorker } from '../../common/node-role.ts';
 import { addressesInPodNetwork, isUndialable } from '../../common/undialable.ts';
 
 const NAME = 'kubernetes';
@@ -23,13 +22,11 @@ export type ApiAddresses = {
 };
 
 /**
- * The addresses of the ready replicas, in a stable order; every replica serves the API. A replica
- * without its pod network is left out unless all lack it, since its address may be the cause. A
- * replica behind NAT is listed by its address in the pod network.
+ * The addresses of the replicas that get clients, in a stable order. A replica behind NAT is listed
+ * by its address in the pod network.
  */
 export function apiAddresses(nodes: readonly Node[], port: number, family: IpFamily): ApiAddresses {
-  const serving = nodes.filter((node) => isNodeReady(node) && !isWorker(node));
-  const addresses = preferPodNetwork(serving).flatMap(
+  const addresses = apiReplicas(nodes).flatMap(
     (node) =>
       ofFamily(isUndialable(node) ? addressesInPodNetwork(node) : addressesOfNode(node), family) ??
       [],

@@ -86,7 +86,7 @@ async function reconcile(
     await createUnlessPresent(client, 'Service', service);
   }
   const api = apiAddresses(client.informer('Node').list(), apiPort, familyOf(serviceIp));
-  // Without a ready node, the old addresses are kept: they may still work.
+  // Without a replica that reports, the old addresses are kept: they may still work.
   if (api.addresses.length === 0) return { kind: 'done' };
   await writeEndpoints(client, api);
   await writeSlice(client, api);

@@ -1,6 +1,7 @@
 import t, { type Test } from 'tap';
 import { decideSlices } from '../../../../agents/cluster/endpoint-slices/decide-endpoint-slices.ts';
 import { decideEndpoints } from '../../../../agents/cluster/endpoints/decide-endpoints.ts';
+import { apiAddresses } from '../../../../agents/cluster/kubernetes-service/decide-kubernetes-service.ts';
 import type { EndpointSlice, Pod, Service } from '../../../../agents/common/kinds.ts';
 import { UNDIALABLE_ANNOTATION } from '../../../../agents/common/undialable.ts';
 import { atOnce } from '../../../../src/lib/event-loop/time-budget.ts';
@@ -236,6 +237,25 @@ t.test('kubernetes service: has every ready node as an endpoint', async (t) => {
     return cluster.client.informer('EndpointSlice').get(key)?.endpoints?.length === 1;
   });
 });
+
+t.test(
+  'kubernetes Service: without a ready replica, one that reports a fault serves',
+  async (t) => {
+    const addressesFor = (...states: string[]) => {
+      const nodes = states.map((status, at) => ({
+        metadata: { name: `n${at}` },
+        spec: {},
+        status: {
+          addresses: [{ type: 'InternalIP', address: `10.0.0.${at}` }],
+          conditions: [{ type: 'Ready', status }],
+        },
+      }));
+      return apiAddresses(nodes, 6443, 'IPv4').addresses;
+    };
+    t.strictSame(addressesFor('Unknown', 'False', 'True'), ['10.0.0.2']);
+    t.strictSame(addressesFor('Unknown', 'False', 'Unknown'), ['10.0.0.1']);
+  },
+);
 
 t.test('endpoint slices: one per family; Endpoints have the primary one', async (t) => {
   const both = backend('both', '10.0.0.1');
