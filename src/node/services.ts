@@ -4,6 +4,7 @@
 
 import { isUndialable } from '../../agents/common/undialable.ts';
 import type { AnnouncedAddresses } from '../../agents/node/announcer/announcer-agent.ts';
+import type { OwnApi } from '../../agents/node/common/members.ts';
 import { RuleHealth } from '../../agents/node/common/nftables/rule-health.ts';
 import { createNodeAgents } from '../../agents/node/index.ts';
 import type { PodsAgent } from '../../agents/node/pods/pods-agent.ts';
@@ -56,6 +57,7 @@ import { NodeHealthChecks } from './control/health.ts';
 import type { RemoteComponents } from './control/remote-routes.ts';
 import { hasQuorum, reportStatus, withWorkers } from './control/status-report.ts';
 import { startOwnProbes } from './own-probes.ts';
+import { moveApiClients, watchOwnApi } from './serving/api-clients.ts';
 import { startApi } from './serving/api-server.ts';
 import { startNodeDiagnostics, startNodeJournal } from './serving/diagnostics.ts';
 import { keepKeys } from './serving/keys.ts';
@@ -72,6 +74,7 @@ type AgentParts = {
   readonly images: ClusterImages;
   readonly gateway: Gateway;
   readonly split: SplitWatch;
+  readonly ownApi: OwnApi;
   readonly features: ReplicaFeatures;
 };
 
@@ -113,12 +116,14 @@ export async function startServices(
   const { comparison } = clocks;
   serveWorkerImages({ mesh, clock, gateway, images });
   const split = watchSplit(context);
+  const ownApi = watchOwnApi(context);
   const { created, health, ...forFeatures } = await createAgents(context, {
     local,
     actors,
     images,
     gateway,
     split,
+    ownApi,
     features,
   });
   const { agents, pods, podPaths, addresses } = created;
@@ -177,6 +182,7 @@ export async function startServices(
     ...(openSite && { openSite }),
   });
   apiServer.resolve(api.server);
+  moveApiClients(context, ownApi, api.server);
   pods.advertisePort(api.kubeletPort);
 
   // These two run concurrently, since both mostly wait: `keepKeys` for the disk, `startAgents` for
@@ -262,7 +268,7 @@ function watchSplit({ core, shared: { clock, log }, stops }: NodeContext): Split
 /** Creates the node agents and the health checks that watch them. Starts none. */
 async function createAgents(
   context: NodeContext,
-  { local, actors, images, gateway, split, features }: AgentParts,
+  { local, actors, images, gateway, split, ownApi, features }: AgentParts,
 ) {
   const { core, config, shared } = context;
   const { clock, random, log, metrics } = shared;
@@ -276,7 +282,7 @@ async function createAgents(
   const ruleHealth = new RuleHealth(clock);
   const followLeader = (changed: () => void) => core.consensus.onLeader(changed);
   if (context.simulation === undefined) startOwnProbes(context, { ruleHealth, followLeader });
-  const members = membersPort({ core, client, clock, hasLeader, split, gateway }, config);
+  const members = membersPort({ core, client, clock, hasLeader, split, ownApi, gateway }, config);
   const basics = { actors, client, clock, random, log, members, nodeName: config.nodeName };
   const created =
     context.simulation?.createAgents(basics) ??

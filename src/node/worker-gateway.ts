@@ -22,6 +22,7 @@ import {
 import { Gateway } from '../workers/replica/gateway.ts';
 import type { NodeContext } from './context.ts';
 import { failingWorkers, reportStatus, withWorkers } from './control/status-report.ts';
+import { isCurrent } from './serving/api-fitness.ts';
 import type { NodeApi } from './serving/api-server.ts';
 import type { LocalApi } from './serving/local-api.ts';
 
@@ -51,7 +52,7 @@ export function openGateway(
     clock,
     log,
     clusterId: core.cluster.clusterId,
-    hasLeader: () => consensus.status().leader !== undefined,
+    isCurrent: () => isCurrent({ consensus, evidence: shared.evidence }),
     mayWorkersServe: () => consensus.levels().level >= WORKER_SERVING_LEVEL,
     restrictsNodes: !config.disableAdmissionPlugins.includes('NodeRestriction'),
     tokenKeyId: () => local.tokens.issuer.publicKeys()[0]?.kid,

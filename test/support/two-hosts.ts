@@ -83,6 +83,11 @@ export class TwoHosts {
     return `${this.#dir}/${host}`;
   }
 
+  /** Sends a signal to the process of a host's agents. */
+  signal(host: HostName, signal: NodeJS.Signals): void {
+    this.#agents.get(host)?.child.kill(signal);
+  }
+
   /** Runs an action of a host's agents; rejects with their error. */
   async act<T>(host: HostName, action: HostAction): Promise<T> {
     const agent = this.#agents.get(host);

@@ -23,10 +23,10 @@ async function startReplica(t: Test, name: string) {
 
 async function startWorker(t: Test, replicas: readonly Endpoint[]) {
   const port = await freePort();
-  const { close: stop } = await passApiThrough({ host, port }, () => replicas);
+  const { close: stop, disconnect } = await passApiThrough({ host, port }, () => replicas);
   const dial = () => connect({ host, port }).on('error', () => {});
   t.teardown(stop);
-  return { dial, stop };
+  return { dial, stop, disconnect };
 }
 
 t.test(
@@ -60,4 +60,19 @@ t.test('passthrough: a reset of either end, and a stop, close the other end', as
     await until(() => client.destroyed && upstream.destroyed);
     t.pass(`${end}`.slice(0, 60));
   }
+});
+
+t.test("passthrough: disconnecting a replica closes its clients, and no other's", async (t) => {
+  const [a, b] = [await startReplica(t, 'a'), await startReplica(t, 'b')];
+  const order = [a, b];
+  const { dial, disconnect } = await startWorker(t, order);
+  const ofA = dial().resume();
+  ofA.write('?');
+  await until(() => (a.sockets[0]?.bytesRead ?? 0) > 0);
+  order.reverse();
+  const ofB = dial();
+  await until(() => b.sockets.length > 0);
+  disconnect({ host, port: a.port });
+  await until(() => ofA.destroyed);
+  t.equal(await text(ofB.end('still here')), 'b: still here');
 });

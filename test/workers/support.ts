@@ -81,7 +81,7 @@ export class World {
     const gateway = new Gateway({
       ...{ ...this.#parts, mesh, store: this.store, restrictsNodes },
       clusterId: 'test',
-      hasLeader: () => !this.leaderless.has(name),
+      isCurrent: () => !this.leaderless.has(name),
       mayWorkersServe: () => this.mayWorkersServe,
       tokenKeyId: () => this.tokenKeyId,
       createClient: () => this.#client(true),

@@ -19,7 +19,7 @@ import {
 import type { Announcer, AnnouncerPorts, AnnouncerSettings } from './announcer.ts';
 
 export type AnnouncerAgentDeps = NodeAgentDeps & {
-  readonly members: Pick<Members, 'count' | 'followApiAddress' | 'hasLeader' | 'split'>;
+  readonly members: Pick<Members, 'count' | 'followApiAddress' | 'ownApi' | 'split'>;
   readonly ruleHealth: RuleHealth;
   /** Resolves when this node may serve; rejects with aborted. Default: at once. */
   readonly untilMayServe?: (signal: AbortSignal) => Promise<void>;
@@ -152,7 +152,8 @@ function realMachine(
         routers: await openRouters({ ruleHealth, clock, log }, nodeAddresses),
         listeningPorts: () => listeningPorts(nodeAddresses),
         answeredByOthers: (addresses) => answeredByOthers(addresses, nodeAddresses, clock),
-        trackApi: (address) => trackApi(clock, { directory, address }, () => members.hasLeader()),
+        trackApi: (address) =>
+          trackApi(clock, { directory, address }, () => members.ownApi?.isCurrent() ?? false),
       };
     },
   };

@@ -7,8 +7,8 @@
 import { join } from 'node:path';
 import type { Clock, Timer } from '../../../src/lib/clock.ts';
 import { joinHostPort } from '../../../src/lib/ip.ts';
-import { LEAVE_CGROUP_SCRIPT } from '../../../src/lib/linux/leave-cgroup.ts';
-import { type RunningProgram, startProgram } from '../../../src/lib/linux/program.ts';
+import type { RunningProgram } from '../../../src/lib/linux/program.ts';
+import { startGuardShell } from '../common/guard-shell.ts';
 import { API_FAULT_FILE } from './keepalived-config.ts';
 
 /**
@@ -28,9 +28,7 @@ const SILENCE_SECONDS = 2;
  * address is gone, the clients would notice only at their next keep-alive. `1<>` opens the file
  * without truncating it, since keepalived must never read an empty file.
  */
-const SCRIPT = `${LEAVE_CGROUP_SCRIPT}
-trap '' HUP INT TERM PIPE
-file=$1 address=$2
+const SCRIPT = `file=$1 address=$2
 report() {
   [ "$last$1" = 01 ] && ss --kill --tcp src "$address"
   last=$1
@@ -52,18 +50,10 @@ export function trackApi(
   let failedBeats = FAILED_BEATS_MAX;
   let timer: Timer;
   const startShell = (): RunningProgram => {
-    const args = [
-      'sh',
-      '-c',
-      SCRIPT,
-      'sh',
+    const started = startGuardShell(SCRIPT, [
       join(directory, API_FAULT_FILE),
       joinHostPort(address, '*'),
-    ];
-    const started = startProgram('busybox', args, { ownGroup: true, endsWithOutput: true });
-    started.stdin.on('error', () => {});
-    started.stdout.resume();
-    started.stderr.resume();
+    ]);
     void started.ended.then(() => {
       started.stdin.destroy();
       shell = undefined;

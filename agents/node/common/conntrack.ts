@@ -39,6 +39,7 @@ export interface Conntrack {
 const GET_FLOWS = (1 << 8) | 1;
 const DELETE_FLOW = (1 << 8) | 2;
 const FAMILY_BYTES = 4;
+const IPPROTO_TCP = 6;
 const IPPROTO_UDP = 17;
 /** Attributes of an entry (CTA_...): the tuples of both directions, id and zone. */
 const ORIGINAL = 1;
@@ -48,36 +49,62 @@ const ZONE = 18;
 /** Attributes of a tuple: addresses (IPv4 as 1 and 2, IPv6 as 3 and 4), and protocol with ports. */
 const ADDRESSES = 1;
 const PROTOCOL = 2;
+/** The nested attributes CTA_PROTOINFO, CTA_PROTOINFO_TCP and CTA_PROTOINFO_TCP_STATE. */
+const TCP_STATE_PATH = [4, 1, 1];
+/** The states below this one belong to the handshake. */
+const TCP_ESTABLISHED = 3;
 
 /** The flow table of this process's network namespace. Failures are logged: stale flows expire by themselves. */
 export function kernelConntrack(log: Logger, clock: Clock): Conntrack {
   return {
     async deleteStaleUdp(isStale) {
-      let socket: NetlinkSocket | undefined;
-      let deleted = 0;
       try {
-        socket = new NetlinkSocket(NETLINK_NETFILTER);
-        const timeBudget = new TimeBudget(clock);
-        const stale: Buffer[] = [];
-        for (const messages of socket.ask(GET_FLOWS, NLM_F_DUMP, Buffer.alloc(FAMILY_BYTES))) {
-          for (const message of messages) {
-            const flow = readUdpFlow(message);
-            if (flow && isStale(flow)) stale.push(deletionOf(message));
-          }
-          if (timeBudget.isSpent) await timeBudget.yieldNow();
-        }
-        for (const deletion of stale) {
-          if (deleteEntry(socket, deletion)) deleted++;
-          if (timeBudget.isSpent) await timeBudget.yieldNow();
-        }
+        return (await deleteFlows(readUdpFlow, isStale, clock)).length;
       } catch (error) {
         log.warn({ error: messageOf(error) }, 'deleting stale UDP conntrack entries failed');
-      } finally {
-        socket?.close();
+        return 0;
       }
-      return deleted;
     },
   };
+}
+
+/**
+ * Deletes the stale entries of TCP connections that are open or being opened. Returns the flows of
+ * the open connections. Rejects with network-failed.
+ */
+export async function deleteStaleTcp(
+  isStale: (flow: Flow) => boolean,
+  clock: Clock,
+): Promise<readonly Flow[]> {
+  const deleted = await deleteFlows(readTcpFlow, isStale, clock);
+  return deleted.filter(({ isEstablished }) => isEstablished);
+}
+
+async function deleteFlows<T extends Flow>(
+  read: (message: NetlinkMessage) => T | undefined,
+  isStale: (flow: Flow) => boolean,
+  clock: Clock,
+): Promise<T[]> {
+  const socket = new NetlinkSocket(NETLINK_NETFILTER);
+  try {
+    const timeBudget = new TimeBudget(clock);
+    const stale: { flow: T; deletion: Buffer }[] = [];
+    for (const messages of socket.ask(GET_FLOWS, NLM_F_DUMP, Buffer.alloc(FAMILY_BYTES))) {
+      for (const message of messages) {
+        const flow = read(message);
+        if (flow && isStale(flow)) stale.push({ flow, deletion: deletionOf(message) });
+      }
+      if (timeBudget.isSpent) await timeBudget.yieldNow();
+    }
+    const deleted: T[] = [];
+    for (const { flow, deletion } of stale) {
+      if (deleteEntry(socket, deletion)) deleted.push(flow);
+      if (timeBudget.isSpent) await timeBudget.yieldNow();
+    }
+    return deleted;
+  } finally {
+    socket.close();
+  }
 }
 
 /** Returns false if the entry has expired meanwhile. */
@@ -92,12 +119,30 @@ function deleteEntry(socket: NetlinkSocket, deletion: Buffer): boolean {
 
 /** Parses a conntrack message into a UDP flow; undefined for other protocols. Pure. */
 export function readUdpFlow({ payload }: Pick<NetlinkMessage, 'payload'>): Flow | undefined {
+  return readFlow(payload, IPPROTO_UDP);
+}
+
+/** Undefined for other protocols, and for a connection that one of its ends has begun to close. */
+function readTcpFlow({ payload }: NetlinkMessage): (Flow & { isEstablished: boolean }) | undefined {
+  const flow = readFlow(payload, IPPROTO_TCP);
+  if (flow === undefined) return undefined;
+  let value: Buffer | undefined = payload.subarray(FAMILY_BYTES);
+  for (const wanted of TCP_STATE_PATH) {
+    value = value && readAttributes(value).find(({ type }) => type === wanted)?.value;
+  }
+  const state = value?.[0] ?? TCP_ESTABLISHED;
+  return state > TCP_ESTABLISHED
+    ? undefined
+    : { ...flow, isEstablished: state === TCP_ESTABLISHED };
+}
+
+function readFlow(payload: Buffer, protocol: number): Flow | undefined {
   let original: Tuple | undefined;
   let reply: Tuple | undefined;
   for (const { type, value } of readAttributes(payload.subarray(FAMILY_BYTES))) {
     if (type === ORIGINAL) {
       original = readTuple(value);
-      if (original?.protocol !== IPPROTO_UDP) return undefined;
+      if (original?.protocol !== protocol) return undefined;
     } else if (type === REPLY) reply = readTuple(value);
   }
   if (original === undefined || reply === undefined) return undefined;

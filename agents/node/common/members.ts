@@ -37,6 +37,16 @@ export type MeshLink = {
 /** `--api-address` with its port: the address of the API that moves between the nodes. */
 export type ApiAddress = { readonly address: string; readonly port: number };
 
+/** The state of a replica's own API; see src/node/serving/api-fitness.ts. */
+export interface OwnApi {
+  /** True if the replica follows the cluster's state at this moment. */
+  isCurrent(): boolean;
+  /** True if the replica has been current for most of the last seconds, and so may have clients. */
+  isFit(): boolean;
+  /** Calls `changed` when `isFit()` has changed. Returns the function that stops it. */
+  follow(changed: () => void): () => void;
+}
+
 /**
  * How long to pause after work that visits all `nodes` nodes. The pause grows with the cluster as
  * the work does, so the work takes the same share of the CPU in any cluster, however many nodes
@@ -86,6 +96,8 @@ export interface Members {
   hasLeader(): boolean;
   /** Undefined on a worker. */
   readonly split?: Split | undefined;
+  /** Undefined on a worker. */
+  readonly ownApi?: OwnApi | undefined;
   /** Answers other nodes' requests for `method`. A later call replaces the handler. */
   serve(method: string, handler: (from: string, signal: AbortSignal) => Promise<unknown>): void;
   /** Asks another node's handler. Rejects with peer-unreachable if that is no member. */

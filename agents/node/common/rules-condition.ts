@@ -45,6 +45,11 @@ const LOSSES = [
     reason: 'AnnouncerRulesRefused',
     text: 'addresses of load balancers and of the API are not announced',
   },
+  {
+    table: 'skein-api',
+    reason: 'OwnAPIRulesRefused',
+    text: "pods reach the API only through other replicas, not through their own node's",
+  },
 ] as const;
 const LOADED: ConditionState = {
   status: 'False',

@@ -13,6 +13,7 @@ import { ofFamily } from '../../../src/lib/ip.ts';
 import type { EndpointSlice, Pod, Service } from '../../../src/resources/generated/kinds.ts';
 import { isWeighted } from '../../common/load-balancers.ts';
 import { countLocalEndpoints, type LocalNode, placeOf } from '../common/endpoints.ts';
+import { API_SERVICE_KEY, type ApiRoute, splitApiRoute } from './api-route.ts';
 import { type Claimant, Claims } from './claims.ts';
 import {
   claimsOfHostPorts,
@@ -55,6 +56,7 @@ export type DesiredDeps = {
   readonly outOfReach: () => ReadonlySet<string>;
   readonly findPod: (key: ObjectKey) => Pod | undefined;
   readonly hasSctp: () => boolean;
+  readonly localAddresses: () => ReadonlySet<string>;
   readonly tables: Pick<ProxyTables, 'families' | 'stage' | 'stageCluster'>;
   readonly report: ReportFinding;
 };
@@ -109,6 +111,7 @@ export class DesiredRules {
    */
   #formerUdp: Set<string> | undefined;
   #zone: string | undefined;
+  #apiRoute: ApiRoute | undefined;
   /** Read again by `stageChanges`, so that base rules and Services change in one transaction. */
   #cluster: ClusterAddresses;
   #podCidrs: readonly string[];
@@ -127,6 +130,11 @@ export class DesiredRules {
   /** The health check node ports of all Services. */
   get healthChecks(): readonly HealthCheck[] {
     return [...this.#healthChecks.values()].flat();
+  }
+
+  /** The route of the Service `kubernetes` as last staged; the same object until it is staged anew. */
+  get apiRoute(): ApiRoute | undefined {
+    return this.#apiRoute;
   }
 
   /** Calls `changed` whenever a Service becomes dirty. Returns an unsubscribe function. */
@@ -203,6 +211,7 @@ export class DesiredRules {
     this.#shared = this.#deps.tables.stageCluster(cluster, podCidrs, this.#nodeName);
     const affected = isDeepStrictEqual(before, this.#shared) ? this.#external : this.#routed;
     for (const key of affected.keys()) this.#dirty.add(key);
+    if (this.#apiRoute !== undefined) this.#dirty.add(API_SERVICE_KEY);
     for (const containerId of this.#hostPorts.keys()) this.#dirtyPods.add(containerId);
   }
 
@@ -271,7 +280,8 @@ export class DesiredRules {
       if (tables.families.includes(model.family)) routable.push(model);
       yield;
     }
-    const models = this.#limit(key, { service, slices }, routable);
+    const allowed = this.#limit(key, { service, slices }, routable);
+    const models = key === API_SERVICE_KEY ? this.#splitApiRoute(allowed) : allowed;
     for (const { family, id } of this.#routed.get(key) ?? []) tables.stage(family, id, undefined);
     for (const model of models) {
       const fragment = yield* serviceFragment(model);
@@ -292,6 +302,14 @@ export class DesiredRules {
     // Reachability or the zone may have changed while this generator had yielded. That change could
     // not mark this Service, which was not yet in the lists above.
     if (outOfReach !== this.#outOfReach || zone !== this.#zone) this.#dirty.add(key);
+  }
+
+  /** Records the route of the Service `kubernetes`, which has one port in one family. */
+  #splitApiRoute([first, ...rest]: readonly ServicePortModel[]): readonly ServicePortModel[] {
+    const { addresses: advertised = [] } = this.#localNode();
+    const split = first && splitApiRoute(first, { advertised, local: this.#deps.localAddresses() });
+    this.#apiRoute = split?.route;
+    return split === undefined ? [] : [split.model, ...rest];
   }
 
   #healthChecksOf(

@@ -4,14 +4,23 @@ import { existsSync } from 'node:fs';
 import { writeFile } from 'node:fs/promises';
 import { networkInterfaces, release } from 'node:os';
 import type { Clock } from '../../../src/lib/clock.ts';
+import { joinHostPort } from '../../../src/lib/ip.ts';
+import { tickle } from '../../../src/lib/linux/tcp-tickle.ts';
 import type { Logger } from '../../../src/lib/logger.ts';
-import { kernelConntrack } from '../common/conntrack.ts';
+import { deleteStaleTcp, type Flow, type FlowEnd, kernelConntrack } from '../common/conntrack.ts';
 import { readFirewalls } from '../common/firewall/read.ts';
+import { startGuardShell } from '../common/guard-shell.ts';
 import { openNftables } from '../common/nftables/libnftables.ts';
+import { tableId } from '../common/nftables/table.ts';
+import { OWN_API_TABLE } from './api-route.ts';
 import { legacyFirewall } from './legacy-firewall.ts';
-import type { ProxyKernel } from './ports.ts';
+import type { ApiGuard, ProxyKernel } from './ports.ts';
 
 const ROUTE_LOCALNET = '/proc/sys/net/ipv4/conf/all/route_localnet';
+/** The table goes first, so that the clients that are reset reach another replica. */
+const GUARD_SCRIPT = `while read -r -t 4 _; do :; done
+nft delete table $1
+ss --kill --tcp --numeric src "$2"`;
 
 /** Throws prerequisite-missing without libnftables. */
 export function openProxyKernel({
@@ -30,7 +39,27 @@ export function openProxyKernel({
     localAddresses,
     hasSctp: kernelHasSctp,
     routeLocalhost: () => routeLocalhost(true),
+    resetConnections: (isStale) => resetConnections(isStale, clock),
+    guardApi,
   };
+}
+
+/**
+ * Without its conntrack entry, a client's answer to the tickle passes the NAT rules again. So the
+ * answer reaches a current backend, which knows no such connection and resets it.
+ */
+async function resetConnections(isStale: (flow: Flow) => boolean, clock: Clock): Promise<number> {
+  const flows = await deleteStaleTcp(isStale, clock);
+  await tickle(
+    flows.map(({ from, to }) => ({ client: from, server: to })),
+    clock,
+  );
+  return flows.length;
+}
+
+function guardApi({ ip, port }: FlowEnd): ApiGuard {
+  const shell = startGuardShell(GUARD_SCRIPT, [tableId(OWN_API_TABLE), joinHostPort(ip, port)]);
+  return { beat: () => shell.stdin.write('\n'), dismiss: shell.kill, ended: shell.ended };
 }
 
 /**

@@ -1,7 +1,7 @@
 /** The proxy's interfaces to the kernel. */
 
 import type { IpFamily } from '../../../src/lib/ip.ts';
-import type { Conntrack } from '../common/conntrack.ts';
+import type { Conntrack, Flow, FlowEnd } from '../common/conntrack.ts';
 import type { Firewall } from '../common/firewall/verdict.ts';
 import type { Nftables } from '../common/nftables/port.ts';
 
@@ -16,7 +16,22 @@ export type ProxyKernel = {
   readonly hasSctp: () => boolean;
   /** Enables route_localnet for host ports; called once the rules are in place. */
   readonly routeLocalhost: () => Promise<void>;
+  /** Makes the clients of stale TCP flows connect anew. Resolves with the number of connections. */
+  readonly resetConnections: (isStale: (flow: Flow) => boolean) => Promise<number>;
+  /** Starts the guard of this node's API, which listens at `own`. Throws if it cannot be started. */
+  readonly guardApi: (own: FlowEnd) => ApiGuard;
 };
+
+/**
+ * A program beside the node's process. When the process dies, or sends no heartbeat for 4 s, the
+ * guard deletes OWN_API_TABLE, resets the API's connections, and ends.
+ */
+export interface ApiGuard {
+  beat(): void;
+  /** Ends the guard without its action. */
+  dismiss(): void;
+  readonly ended: Promise<unknown>;
+}
 
 /** The kernel's older packet filter (iptables-legacy). */
 export interface LegacyFirewall {

@@ -23,6 +23,7 @@ import {
 } from '../common/node-agent.ts';
 import { waitForReplica } from '../common/replica.ts';
 import { type SyncQueue, syncQueue } from '../common/sync-queue.ts';
+import { ApiFailover } from './api-failover.ts';
 import {
   type DesiredDeps,
   DesiredRules,
@@ -40,7 +41,7 @@ import { ProxyTables } from './tables.ts';
 
 export type ProxyDeps = NodeAgentDeps & {
   readonly kernel: ProxyKernel;
-  readonly members: Pick<Members, 'addresses' | 'follow' | 'followOutOfReach'>;
+  readonly members: Pick<Members, 'addresses' | 'follow' | 'followOutOfReach' | 'ownApi'>;
   readonly ruleHealth: RuleHealth;
 };
 
@@ -132,6 +133,7 @@ class ServiceProxy {
   readonly #tables: ProxyTables;
   readonly #healthChecks: HealthCheckServers;
   readonly #metrics: ProxyMetrics;
+  readonly #api: ApiFailover;
   #podCidrs: readonly string[];
   #outOfReach: ReadonlySet<string> = new Set();
   #isReady = false;
@@ -146,7 +148,7 @@ class ServiceProxy {
 
   constructor(deps: ProxyDeps & NodeAgentContext, options: ProxyOptions, kept: Kept) {
     const { client, clock, log, kernel, members, nodeName, signal } = deps;
-    const { nftables, hasSctp } = kernel;
+    const { nftables, hasSctp, localAddresses } = kernel;
     this.#deps = deps;
     this.#options = options;
     const { asNode } = kept;
@@ -165,8 +167,20 @@ class ServiceProxy {
     const findPod: DesiredDeps['findPod'] = (key) => asNode.informer('Pod').get(key);
     this.#tables = tables;
     this.#metrics = new ProxyMetrics(deps, tables.families);
+    this.#api = new ApiFailover({ ...deps, ownApi: members.ownApi });
     this.#desired = new DesiredRules(
-      { client, clock, cluster, podCidrs, outOfReach, findPod, hasSctp, tables, report },
+      {
+        client,
+        clock,
+        cluster,
+        podCidrs,
+        outOfReach,
+        findPod,
+        hasSctp,
+        localAddresses,
+        tables,
+        report,
+      },
       nodeName,
     );
     for (const hostPorts of kept.hostPorts.values()) this.#desired.setHostPorts(...hostPorts);
@@ -261,6 +275,7 @@ class ServiceProxy {
     this.#restUntilMs = endedMs + Math.min(endedMs - beganMs, BATCH_MS_MAX);
     this.#failures = isApplied ? 0 : this.#failures + 1;
     if (!isApplied) return { kind: 'retry', reason: 'nftables refused the rules' };
+    this.#api.routed(this.#desired.apiRoute);
     await this.#healthChecks.sync(this.#desired.healthChecks);
     // After the rules are applied, so that new conntrack entries follow them. After a rebuild any
     // entry may be stale.
@@ -279,6 +294,7 @@ class ServiceProxy {
       await this.rules.sync();
     }
     this.#hasChecked = true;
+    this.#api.verify();
     await this.#openLocalhost();
     for (const admission of this.#admissions) await admission.check(this.#podCidrs);
     return { kind: 'again', afterMs: this.#options.verifyMs ?? 30_000 };

@@ -11,6 +11,7 @@ import type { Duplex } from 'node:stream';
 import type { TLSSocket } from 'node:tls';
 import type { Clock } from '../../lib/clock.ts';
 import { checkOnlyWhileConnected } from '../../lib/connection-checks.ts';
+import { InFlightMap } from '../../lib/in-flight-map.ts';
 import { setTcpUserTimeout } from '../../lib/linux/tcp-user-timeout.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { http } from '../../lib/node-http.ts';
@@ -70,6 +71,13 @@ export interface Listener {
   renew(tls: ListenerOptions['tls']): void;
   /** Ends all connections, with their watches and streams, and goes on listening. */
   disconnect(): void;
+  /**
+   * Makes clients open new connections, which may lead to another server. Each present connection is
+   * closed when its requests have ended.
+   */
+  shed(): void;
+  /** Calls `listener` with each new connection, before its TLS handshake. */
+  onConnection(listener: (socket: Socket) => void): void;
   /** The listening address; valid after listen. */
   readonly address: { readonly host: string; readonly port: number };
 }
@@ -113,16 +121,22 @@ export function createListener(
   const { requestTimeoutMs = REQUEST_TIMEOUT_MS } = options;
   const server = createTlsServer(components, options);
   let closing = false;
+  /** The responses of HTTP/1.1 in progress, by a running number. */
+  const responses = new InFlightMap<number, ServerResponse>();
+  let [lastId, lastShedId] = [0, 0];
   const answer = (request: IncomingMessage, response: ServerResponse) =>
     handler.handle(request, response).catch((error) => {
       logger.error({ error }, 'a request was dropped');
       response.destroy();
     });
   server.on('request', async (request, response) => {
+    const id = ++lastId;
+    responses.set(id, response);
     await answer(request, response);
+    responses.delete(id);
     if (!request.complete) disconnectLater(request, clock, requestTimeoutMs);
-    // A keep-alive connection would delay the server's shutdown.
-    if (closing) request.socket.end();
+    // A keep-alive connection would delay the server's shutdown, or keep a client that was shed.
+    if (closing || id <= lastShedId) request.socket.end();
   });
   const http2 = new Http2Connections({
     headBytesMax: HEAD_BYTES_MAX,
@@ -151,6 +165,14 @@ export function createListener(
     disconnect() {
       for (const socket of sockets) socket.destroy();
     },
+    shed() {
+      lastShedId = lastId;
+      // Tell the clients in a header, or their next request would race with the connection's end.
+      for (const response of responses.values()) response.shouldKeepAlive = false;
+      http2.close();
+      server.closeIdleConnections();
+    },
+    onConnection: (listener) => void server.on('connection', listener),
     close: (graceMs = GRACE_MS) =>
       new Promise((resolve) => {
         closing = true;

@@ -23,7 +23,7 @@ import { streamWatch } from '../http/watch-stream.ts';
 import { dryRunOfDelete, type WriteOptions, writeOptions } from '../http/write-options.ts';
 import { badRequest } from '../status.ts';
 import { includeObjectOf } from '../table/table.ts';
-import type { ApiVerbs, Patch, RequestContext, Target } from '../types.ts';
+import type { ApiVerbs, Patch, RequestContext, Target, WatchHandle } from '../types.ts';
 
 export type ResourceComponents = {
   readonly verbs: ApiVerbs;
@@ -80,12 +80,18 @@ export class ResourceEndpoints {
   readonly #clock: Clock;
   readonly #frames = new FrameCache();
   readonly #backlog: SendBacklog;
+  readonly #watches = new Set<WatchHandle>();
 
   constructor(components: ResourceComponents) {
     this.#verbs = components.verbs;
     this.#answers = new Answers(components);
     this.#clock = components.clock;
     this.#backlog = new SendBacklog(components.clock);
+  }
+
+  /** Ends all watches without an error, so that their clients resume them. */
+  endWatches(): void {
+    for (const handle of this.#watches) handle.close();
   }
 
   /** Serves one authorized request. Rejects with ApiError. */
@@ -154,7 +160,12 @@ export class ResourceEndpoints {
       protobuf: this.#answers.protobuf,
       backlog: this.#backlog,
     };
-    await streamWatch(exchange.response, handle, view, exchange.warnings);
+    this.#watches.add(handle);
+    try {
+      await streamWatch(exchange.response, handle, view, exchange.warnings);
+    } finally {
+      this.#watches.delete(handle);
+    }
   }
 
   async #delete(

@@ -85,6 +85,7 @@ export type ApiServerOptions = ListenerOptions & {
   readonly longRequestsMax?: number;
 };
 
+/** Its `shed` also ends the watches. Sessions such as `exec` and `logs` stay. */
 export type ApiServer = Listener;
 
 /**
@@ -102,12 +103,17 @@ export function createApiServer(
   options: ApiServerOptions,
 ): ApiServer {
   const flowControl = new FlowControl(components, { seats: options.seats ?? SEATS });
-  const handler = createHandler(components, options, flowControl);
+  const resources = new ResourceEndpoints(components);
+  const handler = createHandler(components, options, { flowControl, resources });
   const listener = createListener(components, handler, options);
   return {
     ...listener,
     get address() {
       return listener.address;
+    },
+    shed() {
+      listener.shed();
+      resources.endWatches();
     },
     async close(graceMs) {
       await listener.close(graceMs);
@@ -119,7 +125,7 @@ export function createApiServer(
 function createHandler(
   components: ApiServerComponents,
   options: ApiServerOptions,
-  flowControl: FlowControl,
+  { flowControl, resources }: { flowControl: FlowControl; resources: ResourceEndpoints },
 ): RequestHandler {
   const { kinds, verbs, store, clock, logger, metrics, authenticator, authorizer } = components;
   const catalog = new KindCatalog('generation' in kinds ? kinds : fixedKinds(kinds));
@@ -131,7 +137,7 @@ function createHandler(
     catalog,
     authenticator,
     authorizer,
-    resources: new ResourceEndpoints({ verbs, store, clock }),
+    resources,
     streams: new StreamEndpoints({
       verbs,
       catalog,

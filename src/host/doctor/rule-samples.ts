@@ -20,6 +20,7 @@ import { baseFragment as policyBase } from '../../../agents/node/policy/base.ts'
 import { PolicyModel } from '../../../agents/node/policy/model.ts';
 import { DIRECTIONS, parsePolicy } from '../../../agents/node/policy/policy.ts';
 import { QUARANTINE_TABLES, quarantineFragment } from '../../../agents/node/policy/quarantine.ts';
+import { OWN_API_TABLE, ownApiFragment } from '../../../agents/node/proxy/api-route.ts';
 import { hostPortFragment } from '../../../agents/node/proxy/host-ports.ts';
 import { baseFragment, nodesFragment, tableOf } from '../../../agents/node/proxy/ruleset.ts';
 import type { ServicePortModel } from '../../../agents/node/proxy/service-model.ts';
@@ -73,6 +74,11 @@ export function ruleSamples(options: SampleOptions): RuleSample[] {
       isNeeded: families.includes(family),
       ...sampleOf(tableOf(family), proxyFragments(family)),
     })),
+    {
+      feature: "the preference of a replica's pods for its own API",
+      isNeeded: false,
+      ...sampleOf(OWN_API_TABLE, [ownApiSample(families[0] ?? 'IPv4')]),
+    },
     {
       feature: 'NetworkPolicy',
       isNeeded: networkPolicy,
@@ -145,6 +151,11 @@ function proxyFragments(family: IpFamily): Fragment[] {
     atOnce(serviceFragment(service(80))),
     atOnce(serviceFragment(service(443, 60))),
   ];
+}
+
+function ownApiSample(family: IpFamily): Fragment {
+  const frontend = { ip: nthAddress(SERVICES[family], 1), port: 443 };
+  return ownApiFragment(frontend, { ip: nthAddress(HOSTS[family], 1), port: 6443 });
 }
 
 function policyFragments(families: readonly IpFamily[], ips: readonly string[]) {

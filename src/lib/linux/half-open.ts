@@ -6,8 +6,9 @@
 
 import { constants } from 'node:os';
 import { SkeinError } from '../errors.ts';
-import { familyOf, parseIp } from '../ip.ts';
+import { familyOf } from '../ip.ts';
 import { koffi } from './ffi.ts';
+import { ADDRESS_FAMILY, socketAddress } from './socket-address.ts';
 
 /** `refused`: by a reset or ICMP port unreachable. `unreachable`: any other error. */
 export type SynAnswer = 'open' | 'refused' | 'unreachable';
@@ -24,7 +25,6 @@ export type HalfOpen = {
  */
 export const PROBE_MSS = 1003;
 
-const AF = { IPv4: 2, IPv6: 10 };
 const SOCK_STREAM_NONBLOCK_CLOEXEC = 0x80801;
 const SOL_SOCKET = 1;
 const SO = { ERROR: 4, ATTACH_FILTER: 26, MARK: 36, MEMINFO: 55 };
@@ -59,7 +59,7 @@ const DROP_SYN = [
 /** Sends a SYN with the packet mark `mark`. Must be closed. Throws network-failed without a socket. */
 export function sendSyn(address: string, port: number, mark: number): HalfOpen {
   const target = socketAddress(address, port);
-  const fd: number = socket(AF[familyOf(address)], SOCK_STREAM_NONBLOCK_CLOEXEC, 0);
+  const fd: number = socket(ADDRESS_FAMILY[familyOf(address)], SOCK_STREAM_NONBLOCK_CLOEXEC, 0);
   const program = { length: DROP_SYN.length, instructions: DROP_SYN };
   const isReady =
     fd >= 0 &&
@@ -88,17 +88,4 @@ function readOption(fd: number, name: number, index: number): number {
   const values = new Uint32Array(index + 1);
   getOption(fd, SOL_SOCKET, name, values, Uint32Array.of(values.byteLength));
   return values[index] ?? 0;
-}
-
-/** A `sockaddr_in` or `sockaddr_in6`. */
-function socketAddress(address: string, port: number): Buffer {
-  const value = parseIp(address);
-  if (value === undefined) throw new SkeinError('network-failed', `${address} is no IP address`);
-  const family = familyOf(address);
-  const [size, offset, digits] = family === 'IPv4' ? [16, 4, 8] : [28, 8, 32];
-  const bytes = Buffer.alloc(size);
-  bytes.writeUInt16LE(AF[family], 0);
-  bytes.writeUInt16BE(port, 2);
-  bytes.write(value.toString(16).padStart(digits, '0'), offset, 'hex');
-  return bytes;
 }

@@ -37,6 +37,8 @@ export type MembersComponents = {
   readonly hasLeader: () => boolean;
   /** Set only on a replica. */
   readonly split?: Members['split'];
+  /** Set only on a replica. */
+  readonly ownApi?: Members['ownApi'];
   /** Set only on a worker, which asks other nodes through the replica that it is connected to. */
   readonly uplink?: Pick<Uplink, 'request'>;
   /** Set only on a replica, which asks on behalf of its workers. */
@@ -50,7 +52,7 @@ const RELAY_DEADLINE_MS = 30_000;
 
 /** Create one for each node. */
 export function membersPort(
-  { core, client, clock, hasLeader, split, uplink, gateway }: MembersComponents,
+  { core, client, clock, hasLeader, split, ownApi, uplink, gateway }: MembersComponents,
   config: NodeConfig,
 ): Members {
   const { store, mesh, cluster, nodeAddresses, site } = core;
@@ -116,6 +118,7 @@ export function membersPort(
       uplink ? () => {} : followApiNames(store, () => changed(readApiNames(store).endpoint)),
     hasLeader,
     split,
+    ownApi,
     serve(method, handler) {
       if (!handlers.has(method)) {
         mesh.serve(method, async (body, from, signal) => {

@@ -24,17 +24,12 @@ import { clusterAddressesOf } from '../../membership/cluster-addresses.ts';
 import { reportOf } from '../../membership/liveness/protocol.ts';
 import { workerOfNode } from '../../membership/worker-records.ts';
 import { listenAddress } from '../../settings/own-addresses.ts';
-import { splitHostPort } from '../../settings/setting-readers.ts';
 import {
   dormantSettings,
   untrustedSettings,
   unusedSettings,
 } from '../../settings/worker-settings.ts';
-import {
-  type Endpoint,
-  passApiThrough,
-  passKubeletThrough,
-} from '../../workers/worker/passthrough.ts';
+import { passApiThrough, passKubeletThrough } from '../../workers/worker/passthrough.ts';
 import { createRemoteClient } from '../../workers/worker/remote-client.ts';
 import { savedTokens } from '../../workers/worker/saved-tokens.ts';
 import { agentOptions } from '../agents/agent-options.ts';
@@ -51,6 +46,7 @@ import { agentFindings, type HealthSources, readinessOf } from '../control/agent
 import { startOwnProbes } from '../own-probes.ts';
 import { serveUsage } from '../serving/cluster-usage.ts';
 import { serveNodeInternals } from '../serving/node-internals.ts';
+import { apiEndpoints, followEndedReplicas } from './api-replicas.ts';
 import { untilServingGranted } from './serving-grant.ts';
 import { workerRoutes } from './worker-control.ts';
 import { openWorker, type WorkerCore } from './worker-core.ts';
@@ -184,30 +180,28 @@ async function createAgents(context: Context, { actors, images, extensions }: Ag
 }
 
 /** Listens on the API port and the kubelet port. Resolves with the latter; 0 if it is turned off. */
-async function openPorts({ core, config, shared: { log }, stops }: Context): Promise<number> {
+async function openPorts({
+  core,
+  config,
+  shared: { clock, log },
+  stops,
+}: Context): Promise<number> {
   const host = listenAddress(config, core.nodeAddresses);
-  const api = await passApiThrough({ host, port: config.apiPort }, () => apiEndpoints(core));
-  stops.add('api', api.close);
+  const { store, membership, uplink, mesh } = core;
+  // The worker's home is known to have a leader. If the link to the home is relayed, the home
+  // cannot be dialled, so the relay comes first instead.
+  const first = () => mesh.paths().find(({ peer }) => peer === uplink.home)?.via ?? uplink.home;
+  const replicas = { store, clock, first, replicas: () => membership.replicas };
+  const api = await passApiThrough({ host, port: config.apiPort }, () => apiEndpoints(replicas));
+  const unfollow = followEndedReplicas(replicas, api.disconnect);
+  stops.add('api', () => {
+    unfollow();
+    return api.close();
+  });
   if (config.kubeletPort === 0) return 0;
   const kubelet = await passKubeletThrough({ ...core, log }, { host, port: config.kubeletPort });
   stops.add('kubelet port', kubelet.close);
   return kubelet.port;
-}
-
-/**
- * Returns the replicas' API endpoints in the order to try. The worker's home comes first, because
- * it is known to have a leader. If the link to the home is relayed, the home cannot be dialled, so
- * the relay comes first instead.
- */
-function apiEndpoints({ membership, uplink, mesh }: WorkerCore): Endpoint[] {
-  const first = mesh.paths().find(({ peer }) => peer === uplink.home)?.via ?? uplink.home;
-  const isFirst = ({ peer }: { readonly peer: string }) => Number(peer === first);
-  return membership.replicas
-    .toSorted((a, b) => isFirst(b) - isFirst(a))
-    .flatMap(({ api }) => {
-      const { host, port } = splitHostPort(api);
-      return port === undefined ? [] : [{ host, port }];
-    });
 }
 
 function serveHistory({ core, config, paths, shared, stops }: Context, actors: ActorSystem): void {

@@ -36,7 +36,8 @@ export type SessionsComponents = FeedsComponents &
     readonly clusterId: string;
     readonly clock: Clock;
     readonly log: Logger;
-    readonly hasLeader: () => boolean;
+    /** True while this replica follows the cluster's state: it has a leader and a working disk. */
+    readonly isCurrent: () => boolean;
     /** True from WORKER_SERVING_LEVEL on. */
     readonly mayWorkersServe: () => boolean;
     /** False if NodeRestriction is disabled: a node could then make a pod that uses any Secret. */
@@ -58,8 +59,8 @@ type Session = {
 const HELLO_DEADLINE_MS = 10_000;
 const BARRIER_DEADLINE_MS = 4000;
 /**
- * After `checksMax` consecutive checks without a leader, all sessions are ended, because another
- * replica may have a leader.
+ * After `checksMax` consecutive checks at which this replica is not current, all sessions are ended,
+ * because another replica may be.
  */
 const LEADERLESS = { checkMs: 2000, checksMax: 2 };
 /**
@@ -182,8 +183,9 @@ export class Sessions {
    * never goes back in time when the worker moves here from a replica that is further ahead.
    */
   async #admit(peer: PeerId, hello: Hello): Promise<ReplicaFrame> {
-    const { store, clusterId, hasLeader, workerOf, restrictsNodes } = this.#components;
-    if (!hasLeader()) return { kind: 'unavailable', why: 'it knows no leader' };
+    const { store, clusterId, isCurrent, workerOf, restrictsNodes } = this.#components;
+    if (!isCurrent())
+      return { kind: 'unavailable', why: 'it knows no leader, or its state is outdated' };
     await store.readBarrier({ deadlineMs: BARRIER_DEADLINE_MS });
     const known = workerOf(peer);
     if (known === undefined) return { kind: memberOfPeer(store, peer) ? 'promoted' : 'removed' };
@@ -252,12 +254,12 @@ export class Sessions {
     this.#components.onAttendance({ peer: stream.peer, silentMs });
   }
 
-  /** Checks periodically that this replica has a leader, for as long as there are sessions. */
+  /** Checks periodically that this replica is current, for as long as there are sessions. */
   #watchLeader(failedChecks: number): void {
-    const { clock, hasLeader } = this.#components;
+    const { clock, isCurrent } = this.#components;
     this.#leaderCheck ??= clock.after(LEADERLESS.checkMs, () => {
       this.#leaderCheck = undefined;
-      const failed = hasLeader() ? 0 : failedChecks + 1;
+      const failed = isCurrent() ? 0 : failedChecks + 1;
       if (failed >= LEADERLESS.checksMax) {
         for (const peer of [...this.#sessions.keys()]) this.drop(peer);
       }

@@ -16,6 +16,11 @@ import type { Uplink } from './uplink.ts';
 export type Endpoint = { readonly host: string; readonly port: number };
 export type Passthrough = { readonly port: number; readonly close: () => Promise<void> };
 
+export type ApiPassthrough = Passthrough & {
+  /** Ends the connections that were passed to `replica`. */
+  readonly disconnect: (replica: Endpoint) => void;
+};
+
 export type KubeletPortComponents = {
   readonly mesh: Pick<Mesh, 'openStream'>;
   readonly uplink: Pick<Uplink, 'home'>;
@@ -33,11 +38,27 @@ const KUBELET_CONNECTIONS_MAX = 32;
 const KEEP_ALIVE_MS = 30_000;
 
 /** Passes connections to the API port of the first of `replicas` that takes them. */
-export function passApiThrough(
+export async function passApiThrough(
   listening: Endpoint,
   replicas: () => readonly Endpoint[],
-): Promise<Passthrough> {
-  return passThrough(listening, API_CONNECTIONS_MAX, () => connectToAny(replicas()));
+): Promise<ApiPassthrough> {
+  const upstreams = new Map<Socket, Endpoint>();
+  const open = async () => {
+    for (const endpoint of replicas()) {
+      const socket = await maybeConnect(endpoint);
+      if (socket === undefined) continue;
+      upstreams.set(socket, endpoint);
+      return socket.once('close', () => upstreams.delete(socket));
+    }
+    return undefined;
+  };
+  return {
+    ...(await passThrough(listening, API_CONNECTIONS_MAX, open)),
+    disconnect({ host, port }) {
+      for (const [socket, to] of upstreams)
+        if (to.host === host && to.port === port) socket.destroy();
+    },
+  };
 }
 
 /** Passes connections over the mesh to the home. Uses any free port if this one is taken. */
@@ -93,16 +114,14 @@ async function passThrough(
   };
 }
 
-async function connectToAny(endpoints: readonly Endpoint[]): Promise<Socket | undefined> {
-  for (const endpoint of endpoints) {
-    const socket = connect({ ...endpoint, allowHalfOpen: true, noDelay: true });
-    socket.on('error', () => {});
-    try {
-      await once(socket, 'connect', { signal: AbortSignal.timeout(CONNECT_DEADLINE_MS) });
-      return socket;
-    } catch {
-      socket.destroy();
-    }
+async function maybeConnect(endpoint: Endpoint): Promise<Socket | undefined> {
+  const socket = connect({ ...endpoint, allowHalfOpen: true, noDelay: true });
+  socket.on('error', () => {});
+  try {
+    await once(socket, 'connect', { signal: AbortSignal.timeout(CONNECT_DEADLINE_MS) });
+    return socket;
+  } catch {
+    socket.destroy();
+    return undefined;
   }
-  return undefined;
 }

@@ -120,7 +120,7 @@ export type Ask = {
   readonly as?: KeyPair | 'nobody';
 };
 
-export type Harness = Pick<ApiServer, 'acceptPlain'> & {
+export type Harness = Pick<ApiServer, 'acceptPlain' | 'shed'> & {
   readonly port: number;
   readonly url: string;
   readonly store: Store;
@@ -429,6 +429,7 @@ export async function startServer(t: Test, options: HarnessOptions = {}): Promis
     create,
     createNamespace,
     acceptPlain: server.acceptPlain,
+    shed: server.shed,
     close: () => server.close(1000),
     kubectlBase,
     kubectlEnv,

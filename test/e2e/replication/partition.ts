@@ -63,7 +63,8 @@ async function isolateLeader(t: Test, scene: Scene): Promise<void> {
   const created = await post(old, 'shared', 'before');
   t.equal(created.code, 201);
   const { resourceVersion } = (JSON.parse(created.text) as Stored).metadata;
-  const seen = await watchValues(t, scene, { host: old, name: 'shared', from: resourceVersion });
+  const watch = () => watchValues(t, scene, { host: old, name: 'shared', from: resourceVersion });
+  const silent = await watch();
 
   await cluster.isolate(old);
   // It has not noticed yet: such a write may end as unknown, but never succeed.
@@ -99,12 +100,18 @@ async function isolateLeader(t: Test, scene: Scene): Promise<void> {
   t.match(kubectl.stderr, /quorum/, 'kubectl says why');
   t.equal((await client.call(old, '/livez')).code, 200, 'the process is alive');
   t.equal((await client.call(old, '/readyz')).code, 500, 'but not ready');
-  t.strictSame(seen, { values: [], ended: false }, 'the watch goes on without events');
+  await waitFor('the watch to end', async () => silent.ended);
+  t.strictSame(silent.values, [], 'the watch ends instead of staying silent');
 
   await cluster.heal();
   await converged(t, scene);
-  await waitFor('the watch to go on', async () => seen.values.length > 0);
-  t.strictSame(seen, { values: ['after'], ended: false }, 'the watch brings what it missed, once');
+  const seen = await watch();
+  await waitFor('the resumed watch to go on', async () => seen.values.length > 0);
+  t.strictSame(
+    seen,
+    { values: ['after'], ended: false },
+    'the resumed watch brings what it missed, once',
+  );
   t.equal(valueIn(await get(old, 'shared')), 'after', 'the old leader reads anew');
   t.equal((await put(old, 'shared', 'healed')).code, 200, 'and writes');
   await cluster.kubectl(['create', 'configmap', 'by-kubectl'], { host: old });

@@ -138,8 +138,8 @@ export class TestPods {
   }
 
   /**
-   * The library ends a watch without events after half a minute: resume from the last
-   * resourceVersion.
+   * The library ends a watch without events after half a minute, and a node without a leader ends it
+   * too: resume from the last resourceVersion.
    */
   async #follow(t: Test): Promise<void> {
     const path = `/api/v1/namespaces/${this.namespace}/pods`;
@@ -150,11 +150,16 @@ export class TestPods {
       this.#pods.get(pod.metadata?.name ?? '')?.observe(phase, pod);
     };
     const follow = async (): Promise<AbortController> =>
-      new Watch(this.config).watch(path, { resourceVersion }, observe, async (error: Error) => {
-        if (ended) return;
-        if (error?.name === 'TimeoutError') watching = await follow();
-        else for (const pod of this.#pods.values()) pod.lose(error);
-      });
+      new Watch(this.config).watch(
+        path,
+        { resourceVersion },
+        observe,
+        async (error: Error | null) => {
+          if (ended) return;
+          if (!error || error.name === 'TimeoutError') watching = await follow();
+          else for (const pod of this.#pods.values()) pod.lose(error);
+        },
+      );
     let watching = await follow();
     t.teardown(() => {
       ended = true;

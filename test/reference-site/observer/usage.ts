@@ -5,11 +5,12 @@ export type Usage = Readonly<Record<string, number>>;
 
 /**
  * A script for a node, which prints a line `<what>: <number>` for each count. A lab's host also has
- * the mounts that the machine had at its start, so only those in the node's own places count.
+ * the mounts that the machine had at its start, so only those in the node's own places count. The
+ * table `skein-api` has a fixed size, and comes and goes with the fitness of the node's API.
  */
 export const COUNT_SCRIPT = `
 echo "mounts: $(cut -d ' ' -f 5 /proc/self/mountinfo | grep -v ^/run/netns | grep -cE '^/(run|var/lib/(skein|docker|kubelet))/')"
-echo "firewall rules: $(nft --handle list ruleset | grep -c '# handle')"
+echo "firewall rules: $(nft --handle list ruleset | sed '/^table inet skein-api /,/^}/d' | grep -c '# handle')"
 echo "interfaces: $(ip -o link | wc -l)"
 echo "pod addresses: $(find /var/lib/skein/network/ipam -type f -name '[0-9]*' | wc -l)"
 echo "disk use, MiB: $(du -xsmc /var/lib/skein /var/lib/docker /var/lib/kubelet | tail -n 1 | cut -f 1)"

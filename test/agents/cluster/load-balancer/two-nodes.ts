@@ -52,7 +52,6 @@ export async function start(t: Test, apiAddress?: ApiAddress) {
   const answeredByOthers = async (ips: readonly string[]) => ips.filter((ip) => taken.has(ip));
   const members = {
     count: () => 2,
-    hasLeader: () => true,
     followApiAddress(changed: (address: ApiAddress) => void) {
       if (apiAddress) changed(apiAddress);
       return () => {};

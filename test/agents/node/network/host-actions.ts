@@ -80,6 +80,8 @@ export type HostAction =
       readonly removed?: readonly (Service | EndpointSlice)[];
       /** Hosts that this one cannot reach, from now on. */
       readonly outOfReach?: readonly string[];
+      /** Whether the host's own API is fit for clients, from now on. At first it is not. */
+      readonly isApiFit?: boolean;
     };
 
 const [cidrs = '', stateDir = ''] = process.argv.slice(2);
@@ -89,6 +91,7 @@ const serviceCidrs = ['10.96.0.0/16', 'fd00:10:96::/112'].filter(isOfHost);
 const informers = new FakeInformers();
 let outOfReach: ReadonlySet<string> = new Set();
 let cluster: ClusterAddresses = { nodes: [], ranges: [] };
+let isApiFit = false;
 let proxy: TestProxy | undefined;
 const depsOf = (nodeName: string) =>
   processAgentDeps({ client: informers.client, clock: systemClock }, nodeName);
@@ -169,13 +172,14 @@ async function perform(action: HostAction): Promise<unknown> {
     case 'proxy': {
       cluster = { nodes: action.nodes ?? [], ranges: [] };
       const deps = depsOf(action.nodeName);
-      const { nftables, flows, localAddresses, routeLocalhost } = openProxyKernel(deps);
+      const { legacy: _, firewalls: __, hasSctp: ___, ...kernel } = openProxyKernel(deps);
       proxy = testProxy(
         deps,
         {
-          kernel: { nftables, flows, localAddresses, routeLocalhost },
+          kernel,
           cluster: () => cluster,
           outOfReach: () => outOfReach,
+          isApiFit: () => isApiFit,
         },
         {
           clusterCidrs: ['10.244.0.0/16', 'fd00:10:244::/56'].filter(isOfHost),
@@ -212,6 +216,7 @@ async function perform(action: HostAction): Promise<unknown> {
       for (const slice of action.slices ?? []) informers.put('EndpointSlice', slice);
       for (const object of action.removed ?? []) informers.remove(object);
       if (action.outOfReach) outOfReach = new Set(action.outOfReach);
+      isApiFit = action.isApiFit ?? isApiFit;
       proxy?.nodesChanged();
       // The proxy gathers changes; a call that queues behind them returns when they are in place.
       await new Promise((resolve) => setTimeout(resolve, 10));

@@ -17,6 +17,8 @@ export type Surroundings = {
   readonly cluster?: () => ClusterAddresses;
   /** Default: all nodes are reached. */
   readonly outOfReach?: () => ReadonlySet<string>;
+  /** Default: the node serves no API. */
+  readonly isApiFit?: () => boolean;
 };
 
 export type TestProxy = ReturnType<typeof testProxy>;
@@ -42,9 +44,11 @@ export function proxyPorts(around: Surroundings, { clusterCidrs, serviceCidrs }:
     listener();
     return () => listeners.delete(listener);
   };
+  const { isApiFit } = around;
   const members: ProxyDeps['members'] = {
     addresses: around.cluster ?? (() => rangesOnly),
     follow,
+    ownApi: isApiFit && { isCurrent: isApiFit, isFit: isApiFit, follow },
     followOutOfReach: (changed) => follow(() => around.outOfReach && changed(around.outOfReach())),
   };
   const kernel: ProxyKernel = {
@@ -52,6 +56,8 @@ export function proxyPorts(around: Surroundings, { clusterCidrs, serviceCidrs }:
     localAddresses: () => new Set(),
     hasSctp: () => true,
     routeLocalhost: async () => {},
+    resetConnections: async () => 0,
+    guardApi: () => ({ beat() {}, dismiss() {}, ended: new Promise(() => {}) }),
     ...around.kernel,
   };
   const nodesChanged = (): void => {
