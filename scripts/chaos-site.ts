@@ -7,14 +7,16 @@ import { checkLabName } from '../src/lab/plan.ts';
 import { messageOf } from '../src/lib/errors.ts';
 import { endOnSignal } from '../test/e2e/support/interruption.ts';
 import { installRelease, LAST_RELEASE } from '../test/e2e/support/releases.ts';
-import { EVENTS, type EventKind, type SiteEvent } from '../test/reference-site/events.ts';
+import { EVENTS, type EventKind, eventOf, type SiteEvent } from '../test/reference-site/events.ts';
 import { keepEvidence, play } from '../test/reference-site/play.ts';
+import { formatReactions } from '../test/reference-site/reaction-table.ts';
 import { observe, type Scene } from '../test/reference-site/scene.ts';
 import { Site } from '../test/reference-site/site.ts';
 import {
   drawSteps,
   formatStep,
-  parseKind,
+  KINDS,
+  parseKinds,
   parseStep,
   type Step,
 } from '../test/reference-site/steps.ts';
@@ -35,7 +37,7 @@ const USAGE_EXIT_CODE = 2;
 const SEEDS = 1_000_000;
 
 const HELP = `
-Events, and their targets:
+Events, their roles and their targets:
 ${Object.entries<SiteEvent>(EVENTS)
   .map(([kind, { role, targets = [] }]) =>
     `  ${kind.padEnd(16)}${role.padEnd(11)}${targets.join(' ')}`.trimEnd(),
@@ -43,6 +45,8 @@ ${Object.entries<SiteEvent>(EVENTS)
   .join('\n')}
 
 A step is <event>[:<target>][+<fault>...][@<seconds>]. Without seconds its faults end at once.
+A lasting event stays at least for its seconds, and until the site has reacted. The run ends with
+a table of the reactions' times. Half an hour of load is --steps cpu-load@1800.
 The exit code is 0 if every check has passed, 1 if one has failed, and 2 if no run could begin.
 See docs/start/reference-site.md.`;
 
@@ -60,7 +64,9 @@ const flags = new Command('scripts/chaos site')
   .description('start the reference site, let things happen to it, and check it after each step')
   .option('--seed <n>', 'draw the steps of an earlier run (default: random)', wholeNumber)
   .option('--minutes <n>', 'no step begins later than this after the first', wholeNumber, 10)
-  .option('--only <events>', 'draw only these, separated by commas', listOf(parseKind))
+  .option('--only <events>', 'draw only these events or roles, separated by commas', (text) => [
+    ...new Set(listOf(parseKinds)(text).flat()),
+  ])
   .addOption(
     new Option('--steps <steps>', 'play these instead, as in rotate,drain:node2+crash:node1@25')
       .argParser(listOf(parseStep))
@@ -130,14 +136,17 @@ async function run(): Promise<void> {
 async function playAll(): Promise<void> {
   say(origin);
   const release = flags.upgrade ? await installRelease(LAST_RELEASE) : undefined;
-  scene = await observe(await Site.up(name, say, release?.program), (line) => say(`    ${line}`));
+  scene = await observe(
+    await Site.up(name, say, { program: release?.program, faults: true }),
+    (line) => say(`    ${line}`),
+  );
   await scene.observer.calibrate();
   if (release) {
     say('upgrading machine by machine');
     await upgrade(scene);
   }
   const endMs = flags.steps ? Infinity : performance.now() + minutes * 60_000;
-  for (const step of flags.steps ?? drawSteps(seed, flags.only)) {
+  for (const step of flags.steps ?? drawSteps(seed, flags.only ?? (await possibleKinds()))) {
     if (performance.now() > endMs) break;
     say(`${played.push(formatStep(step))}. ${formatStep(step)}`);
     await play(scene, step);
@@ -145,8 +154,16 @@ async function playAll(): Promise<void> {
   await scene.observer.reports();
 }
 
+/** A lab that `scripts/up --site` has started lacks the shim. */
+async function possibleKinds(): Promise<EventKind[]> {
+  if ((await readState(name))?.faults) return KINDS;
+  say('this lab has no faults of disks and clocks, so those are not drawn');
+  return KINDS.filter((kind) => !eventOf(kind).needsShim);
+}
+
 async function end(): Promise<void> {
   scene?.observer.stop();
+  if (scene?.reactions.length) console.log(formatReactions(scene.reactions));
   if (flags.keep) console.log(`Remove the lab with: scripts/skein lab down --name ${name}`);
   else await labDown(name, () => {});
 }

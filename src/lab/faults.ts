@@ -56,7 +56,9 @@ export async function labKill(options: LabKillOptions): Promise<LabKilled> {
       if (!options.isSynced) await crashDataDisk(host);
       await removeHostLink(lab.plan, host);
       await removeCgroups(lab.plan, host);
-      if (options.isSynced) return forgetUnsynced(host).then(() => ({ host: host.name }));
+      // A data disk has lost its unsynced writes itself, so the shim's journal no longer fits it.
+      const skipsJournal = options.isSynced || lab.state.diskMib !== undefined;
+      if (skipsJournal) return forgetUnsynced(host).then(() => ({ host: host.name }));
       return { host: host.name, lost: await loseUnsynced(host, entropyRandom()) };
     }
     if (await killProcess(processes.skein)) return { host: host.name };

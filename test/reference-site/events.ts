@@ -7,16 +7,24 @@ import { backUp, beginBackup, expectGood, isCalledGood, rehearseRestore } from '
 import { breakCopy, loseCopy, rollCopyBack, rollDiskBack, rotBackup } from './damage.ts';
 import { deleteAndBlockRepair, deleteObject, OBJECTS, VITAL_OBJECTS } from './deletions.ts';
 import { EXPERIMENTS, runExperiment } from './experiments.ts';
+import { LASTING_EVENTS, loadProcessors } from './lasting-faults.ts';
 import { rebuild, recover, replace } from './losses.ts';
 import { HUB, MACHINES, NODES, REPLICAS, WITNESS, WORKER } from './machines.ts';
 import { FIREWALLS, raiseFirewall, readdress, renumber } from './networks.ts';
+import type { ReactionRecord } from './reaction-table.ts';
 import type { Scene } from './scene.ts';
 import { WORK_DEADLINE_MS } from './site.ts';
 import { CLAIMS, deleteClaim, mistypeSelector, omitFiles } from './slips.ts';
 
-/** The rest of an event, after its step's time is over and the lab's faults have ended. */
+/** The rest of an event that has begun. */
 export type Sequel = {
-  /** Ends what the lab does not know of. */
+  /** Checks the site while a lasting event stays, for at least the step's time. */
+  endure?(forMs: number): Promise<unknown>;
+  /** As `SiteEvent.stops`, for a machine that is known only once the event has begun. */
+  readonly stops?: readonly string[];
+  /** The times of the site's reaction, which are filled in as the step goes on. */
+  readonly reaction?: ReactionRecord;
+  /** Runs when the lab's faults have ended, and ends what the lab does not know of. */
   end?(): Promise<unknown>;
   /** Runs once the shop answers again, and rejects if the event's work has not come out right. */
   verify?(step: { readonly hadFault: boolean }): Promise<unknown>;
@@ -25,13 +33,16 @@ export type Sequel = {
 export type SiteEvent = {
   /**
    * A `fault` lasts for its step. An `operation` is work that goes on by itself, which a fault may
-   * hit. A `procedure` of the manual has its step to itself, and so has `damage` to files.
+   * hit. A `procedure` of the manual has its step to itself, and so has `damage` to files. A
+   * `lasting` event also has its step to itself, and the site has to work while the event stays.
    */
-  readonly role: 'fault' | 'operation' | 'procedure' | 'damage';
+  readonly role: 'fault' | 'operation' | 'procedure' | 'damage' | 'lasting';
   /** Default: it takes none. */
   readonly targets?: readonly string[];
   /** True if it matters only when it lasts long enough for the check `told`. Default: false. */
   readonly isLong?: boolean;
+  /** True if the lab must have the shim for faults of disks and clocks. Default: false. */
+  readonly needsShim?: boolean;
   /** The machines on which Skein may be down afterwards. Default: none. */
   stops?(target: string): readonly string[];
   begin(scene: Scene, target: string): Promise<Sequel>;
@@ -114,6 +125,8 @@ export const EVENTS = {
   replace: { role: 'procedure', targets: [...REPLICAS, WITNESS], begin: simply(replace) },
   recover: { role: 'procedure', targets: REPLICAS, begin: simply(recover) },
   rebuild: { role: 'procedure', begin: simply(rebuild) },
+  ...LASTING_EVENTS,
+  'cpu-load': { role: 'lasting', isLong: true, begin: loadProcessors },
 } as const satisfies Record<string, SiteEvent>;
 
 export type EventKind = keyof typeof EVENTS;

@@ -27,10 +27,17 @@ export async function play(
 ): Promise<void> {
   const { site, observer, report } = scene;
   const sequels: Sequel[] = [];
-  for (const { kind, target } of events) sequels.push(await eventOf(kind).begin(scene, target));
-  await sleep(seconds * 1000);
+  for (const { kind, target } of events) {
+    const sequel = await eventOf(kind).begin(scene, target);
+    sequels.push(sequel);
+    if (sequel.reaction) scene.reactions.push({ event: `${kind}:${target}`, ...sequel.reaction });
+  }
+  await (sequels[0]?.endure ?? sleep)(seconds * 1000);
   await meanwhile?.();
-  const stopped = events.flatMap(({ kind, target }) => eventOf(kind).stops?.(target) ?? []);
+  const stopped = [
+    ...events.flatMap(({ kind, target }) => eventOf(kind).stops?.(target) ?? []),
+    ...sequels.flatMap(({ stops = [] }) => stops),
+  ];
   const spared = MACHINES.filter((machine) => !stopped.includes(machine));
   await expectRunning(scene, spared);
   await site.noteLoopDevices();

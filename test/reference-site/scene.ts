@@ -11,6 +11,7 @@ import { Observer } from './observer/observer.ts';
 import { type Pod, unrestOf } from './observer/pods.ts';
 import { Terminal } from './observer/terminal.ts';
 import { COUNT_SCRIPT, type Usage } from './observer/usage.ts';
+import type { ReactionRow } from './reaction-table.ts';
 import type { Site } from './site.ts';
 
 /** All that an event acts on. */
@@ -21,6 +22,8 @@ export type Scene = {
   readonly terminal: Terminal;
   readonly observer: Observer;
   readonly report: Report;
+  /** A row for each lasting fault so far. */
+  readonly reactions: ReactionRow[];
 };
 
 /** The caller stops the observer. */
@@ -45,7 +48,7 @@ export async function observe(site: Site, report: Report): Promise<Scene> {
     usage: () => usageOf(site),
     report,
   });
-  return { site, shop, api, terminal, observer, report };
+  return { site, shop, api, terminal, observer, report, reactions: [] };
 }
 
 async function usageOf(site: Site): Promise<Usage[]> {

@@ -17,6 +17,13 @@ import { HUB, MACHINES, NODES, REPLICAS, SITE_NAME, TOPOLOGY } from './machines.
 import { Shop } from './observer/books.ts';
 import { ensureOffice } from './office.ts';
 
+type SiteOptions = {
+  /** The `skein` of all machines. Default: that of the tests. */
+  readonly program?: string | undefined;
+  /** Gives a new lab the shim for faults of disks and clocks. Default false. */
+  readonly faults?: boolean;
+};
+
 /** It only ends a hang: one command may start fifty pods on a busy machine. */
 export const WORK_DEADLINE_MS = 600_000;
 
@@ -50,9 +57,10 @@ export class Site {
   }
 
   /** Starts the lab `name`, or completes it. Resolves when the shop answers. */
-  static async up(name: string, report: Report, program = SKEIN): Promise<Site> {
+  static async up(name: string, report: Report, options: SiteOptions = {}): Promise<Site> {
+    const { program = SKEIN, faults = false } = options;
     report('starting two replicas, a witness, a worker behind NAT and a hub');
-    await labUp({ ...TOPOLOGY, name, program, report: (line) => report(`  ${line}`) });
+    await labUp({ ...TOPOLOGY, name, program, faults, report: (line) => report(`  ${line}`) });
     const { plan } = await loadLab(name);
     const site = new Site(await TestCluster.open(name), await TestCluster.open(name, 'hub'), plan);
     const office = await onLab(name, () => ensureOffice(plan));

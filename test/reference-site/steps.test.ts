@@ -1,5 +1,5 @@
 import t from 'tap';
-import { drawSteps, formatStep, KINDS, parseStep } from './steps.ts';
+import { drawSteps, formatStep, KINDS, parseKinds, parseStep } from './steps.ts';
 
 const draw = (seed: number, count: number) => drawSteps(seed).take(count).toArray();
 
@@ -17,6 +17,16 @@ t.test('site steps: every kind has its turn, unless some are chosen', async (t) 
   t.strictSame(new Set(drawSteps(3, ['rotate']).take(9).map(formatStep)), new Set(['rotate']));
 });
 
+t.test(
+  'site steps: a role draws its events, and a lasting one stays alone for a time',
+  async (t) => {
+    const kinds = parseKinds('lasting');
+    const steps = drawSteps(1, kinds).take(kinds.length).map(formatStep).toArray();
+    t.strictSame(steps.map((step) => step.replace(/(:\w+)?@[47]0$/, '')).sort(), kinds.toSorted());
+    t.ok(kinds.includes('hung-disk') && !kinds.includes('crash'));
+  },
+);
+
 t.test('site steps: a wrong one is refused with what would be right', async (t) => {
   for (const [text, message] of Object.entries({
     'powercut:node1': /no event "powercut"; there are power-cut, /,
@@ -27,6 +37,8 @@ t.test('site steps: a wrong one is refused with what would be right', async (t) 
     'blackout+rotate': /only faults may follow/,
     'rebuild+blackout': /none may follow a procedure/,
     'rotten-backup+blackout': /none may follow a procedure or damage/,
+    'hung-disk:leader+blackout': /or a lasting event/,
+    'hung-docker:witness': /hung-docker takes leader, follower, worker,/,
   })) {
     t.throws(() => parseStep(text), message, text);
   }

@@ -18,10 +18,13 @@ export const KINDS = Object.keys(EVENTS) as EventKind[];
 const LONG_SECONDS = 70;
 /** Below a fail-over's time, within it, and beyond it. */
 const FAULT_SECONDS = [2, 10, 10, 25, 25, LONG_SECONDS];
+/** Beyond the time in which the site should react, so that a late interruption is seen too. */
+const LASTING_SECONDS = 40;
 const PAIR_CHANCE = 0.5;
 
 const isFault = (kind: EventKind): boolean => eventOf(kind).role === 'fault';
-const isAlone = (kind: EventKind): boolean => ['procedure', 'damage'].includes(eventOf(kind).role);
+const isLasting = (kind: EventKind): boolean => eventOf(kind).role === 'lasting';
+const isAlone = (kind: EventKind): boolean => !['fault', 'operation'].includes(eventOf(kind).role);
 
 /** Yields steps without end. Each kind begins a step before any begins its second. */
 export function* drawSteps(seed: number, kinds = KINDS): Generator<Step, never> {
@@ -33,10 +36,11 @@ export function* drawSteps(seed: number, kinds = KINDS): Generator<Step, never> 
     const faults = isAlone(kind) ? [] : kinds.filter(isFault);
     const isPair = faults.length > 0 && random.chance(PAIR_CHANCE);
     const drawn = isPair ? [kind, random.pick(faults)] : [kind];
-    const durations = drawn.some((one) => eventOf(one).isLong) ? [LONG_SECONDS] : FAULT_SECONDS;
+    const usual = isLasting(kind) ? [LASTING_SECONDS] : FAULT_SECONDS;
+    const durations = drawn.some((one) => eventOf(one).isLong) ? [LONG_SECONDS] : usual;
     yield {
       events: drawn.map((one) => withTarget(one, random)),
-      seconds: drawn.some(isFault) ? random.pick(durations) : 0,
+      seconds: drawn.some(isFault) || isLasting(kind) ? random.pick(durations) : 0,
     };
   }
 }
@@ -61,16 +65,21 @@ export function parseStep(text: string): Step {
     throw new Error(`"${name}": ${kind} takes ${choices}`);
   });
   const roles = events.map(({ kind }) => eventOf(kind).role).join(' ');
-  if (/^(procedure|damage|(operation|fault)( fault)*)$/.test(roles)) {
+  if (/^(procedure|damage|lasting|(operation|fault)( fault)*)$/.test(roles)) {
     return { events, seconds: Number(seconds) };
   }
   throw new Error(
-    `"${text}": only faults may follow a "+", and none may follow a procedure or damage`,
+    `"${text}": only faults may follow a "+", and none may follow a procedure or damage, or a lasting event`,
   );
 }
 
-/** Throws with the valid kinds. */
-export function parseKind(word: string): EventKind {
+/** Returns the kind `word`, or all kinds of the role `word`. Throws with the valid kinds. */
+export function parseKinds(word: string): EventKind[] {
+  const ofRole = KINDS.filter((kind) => eventOf(kind).role === word);
+  return ofRole.length > 0 ? ofRole : [parseKind(word)];
+}
+
+function parseKind(word: string): EventKind {
   const kind = KINDS.find((known) => known === word);
   if (kind !== undefined) return kind;
   throw new Error(`there is no event "${word}"; there are ${KINDS.join(', ')}`);

@@ -14,15 +14,18 @@ export type Book = {
   read(): Promise<number[]>;
 };
 
-type Kubeconfig = {
+export type Kubeconfig = {
   clusters: { name: string; cluster: { server: string; 'certificate-authority-data': string } }[];
   users: [{ user: { 'client-certificate-data': string; 'client-key-data': string } }];
 };
+
+type Refusal = Error & { readonly status: number | undefined };
 
 /** Rows of PostgreSQL, synced lines of a file, and rows of SQLite. */
 const SHOP_BOOKS = ['orders', 'invoices', 'receipts'];
 const SHOP_HOST = 'shop.internal';
 const DEADLINE_MS = 8_000;
+const CONFLICT = 409;
 
 /** The shop behind its Ingress. With `localAddress` no packet can leave once the lab is gone. */
 export class Shop {
@@ -72,6 +75,13 @@ export class Api {
     return (JSON.parse(await this.#call(path)) as { items: T[] }).items;
   }
 
+  /** Creates an object, unless an earlier call whose answer was lost has created it. */
+  async ensure(path: string, object: object): Promise<void> {
+    await this.#call(path, object).catch((error: unknown) => {
+      if ((error as Partial<Refusal>).status !== CONFLICT) throw error;
+    });
+  }
+
   /** A book of ConfigMaps. */
   book(namespace: string): Book {
     const path = `/api/v1/namespaces/${namespace}/configmaps`;
@@ -90,25 +100,32 @@ export class Api {
 
   /** The file is read for each call, since keys and addresses change. */
   async #call(path: string, body?: object): Promise<string> {
-    const { clusters, users } = parse(await readFile(this.#kubeconfig, 'utf8')) as Kubeconfig;
+    const kubeconfig = parse(await readFile(this.#kubeconfig, 'utf8')) as Kubeconfig;
     const turn = this.#turn;
     const host = this.#hosts[turn % this.#hosts.length];
-    const cluster = clusters.find(({ name }) => name === host)?.cluster;
+    const cluster = kubeconfig.clusters.find(({ name }) => name === host)?.cluster;
     if (cluster === undefined) throw new Error(`${this.#kubeconfig} lacks ${host}`);
     const { hostname, port } = new URL(cluster.server);
     const options = {
       ...{ hostname, port, path, localAddress: this.#localAddress },
       method: body ? 'POST' : 'GET',
       headers: { 'content-type': 'application/json' },
-      ca: atob(cluster['certificate-authority-data']),
-      cert: atob(users[0].user['client-certificate-data']),
-      key: atob(users[0].user['client-key-data']),
+      ...credentialsOf(kubeconfig),
     };
     return exchange(options, body && JSON.stringify(body)).catch((error: unknown) => {
       this.#turn = turn + 1;
       throw error;
     });
   }
+}
+
+/** Returns the options of TLS for the API. All hosts of a kubeconfig have the same CA. */
+export function credentialsOf({ clusters, users: [{ user }] }: Kubeconfig) {
+  return {
+    ca: atob(clusters[0]?.cluster['certificate-authority-data'] ?? ''),
+    cert: atob(user['client-certificate-data']),
+    key: atob(user['client-key-data']),
+  };
 }
 
 /** The shop sends its status before it works, so only the last line tells of success. */
@@ -127,5 +144,7 @@ async function exchange(options: RequestOptions, body?: string): Promise<string>
   });
   const content = await text(answer);
   if (answer.statusCode === 200 || answer.statusCode === 201) return content;
-  throw new Error(`status ${answer.statusCode}: ${content.trim().slice(0, 200)}`);
+  const { statusCode: status } = answer;
+  const error = new Error(`status ${status}: ${content.trim().slice(0, 200)}`);
+  throw Object.assign(error, { status }) satisfies Refusal;
 }

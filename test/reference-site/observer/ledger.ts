@@ -11,6 +11,7 @@ export class Ledger {
   failure: string | undefined;
   #entries: Entry[] = [];
   #answeredMs: number;
+  #resumedMs = 0;
   #longestPauseMs = 0;
 
   constructor(name: string, nowMs: number) {
@@ -27,7 +28,13 @@ export class Ledger {
     return this.#answeredMs;
   }
 
+  /** The time of the last acknowledgement that followed a failed write; 0 if there is none. */
+  get resumedMs(): number {
+    return this.#resumedMs;
+  }
+
   acknowledge(entry: Entry): void {
+    if (this.failure !== undefined) this.#resumedMs = entry.acknowledgedMs;
     this.#longestPauseMs = Math.max(this.#longestPauseMs, entry.acknowledgedMs - this.#answeredMs);
     this.#answeredMs = entry.acknowledgedMs;
     this.#entries.push(entry);

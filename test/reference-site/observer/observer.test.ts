@@ -2,7 +2,7 @@ import { globSync, readFileSync } from 'node:fs';
 import t from 'tap';
 import { shopBooks } from './books.ts';
 import { Ledger } from './ledger.ts';
-import { unrestOf } from './pods.ts';
+import { movedPods, unrestOf } from './pods.ts';
 import { type Alert, firing, SIGNS, Silences } from './signs.ts';
 import { Terminal } from './terminal.ts';
 import { leaksBetween } from './usage.ts';
@@ -39,6 +39,14 @@ t.test('observer: a book is back only with fresh writes in a row', async (t) => 
   t.notOk(Object.assign(ledgerOf(1, 2, 3), { failure: 'status 503' }).hasStreak(3, 0));
 });
 
+t.test('observer: a book has resumed with the first answer after its last failure', async (t) => {
+  const ledger = ledgerOf(1, 2);
+  t.equal(ledger.resumedMs, 0);
+  ledger.failure = 'status 503';
+  for (const id of [4, 5]) ledger.acknowledge({ id, sentMs: 10 * id, acknowledgedMs: 10 * id + 5 });
+  t.equal(ledger.resumedMs, 45);
+});
+
 t.test('observer: an answer that breaks off is neither a list nor a receipt', async (t) => {
   for (const book of shopBooks(async () => '1\n2\n')) {
     await t.rejects(book.read(), /breaks off/);
@@ -68,6 +76,8 @@ t.test('observer: a replica that gives no answer is not passed over', async (t) 
     shell: async (host) => ({ code: 0, stdout: host === 'a' ? '{"problems":[]}' : '', stderr: '' }),
   });
   await t.rejects(terminal.signs(), /skein why on b gives no answer/);
+  terminal.avoid('b');
+  t.match(await terminal.views(), { length: 1, 0: { host: 'a' } }, 'unless it is the broken one');
 });
 
 t.test('observer: a replica that still starts is not silent, and hides no other', async (t) => {
@@ -123,4 +133,15 @@ t.test('observer: the pods are at rest only if all are ready on full replicas', 
     'pod database on a is not at rest',
     'pod report on b is not at rest',
   ]);
+});
+
+t.test('observer: a pod has moved even if its successor has the same name', async (t) => {
+  const pod = (app: string, uid: string, deletionTimestamp = '') => ({
+    metadata: { name: app, uid, labels: { app }, deletionTimestamp },
+    spec: { nodeName: 'a' },
+    status: {},
+  });
+  const before = [pod('database', '1'), pod('web', '2'), pod('till', '3'), pod('report', '4')];
+  const after = [pod('database', '5'), pod('web', '2', 'now'), pod('till', '3')];
+  t.strictSame(movedPods(before, after), ['pod database has left a', 'pod web has left a']);
 });

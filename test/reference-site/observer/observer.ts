@@ -7,10 +7,10 @@ import { SIGNS, SILENCE_MS_MAX, type Sign, type Signs, Silences } from './signs.
 import type { Terminal } from './terminal.ts';
 import { leaksBetween, MEMORY, type Usage } from './usage.ts';
 
-type Check = 'kept' | 'back' | 'told' | 'restorable' | 'clean';
+export type Check = 'kept' | 'back' | 'told' | 'restorable' | 'clean' | 'calm';
 
 /** Resolves with its findings: none if all is as it should be. */
-type Look = () => Promise<string[]>;
+export type Look = () => Promise<string[]>;
 
 export class Violation extends Error {
   readonly check: Check;
@@ -44,7 +44,8 @@ const PROGRESS_MS = 30_000;
 const POLL_MS = 500;
 const POLL_MS_MAX = 5_000;
 
-const messageOf = (error: unknown) => (error instanceof Error ? error.message : String(error));
+export const messageOf = (error: unknown) =>
+  error instanceof Error ? error.message : String(error);
 
 export class Observer {
   readonly #site: ObserverComponents;
@@ -87,18 +88,32 @@ export class Observer {
 
   /** Every book answers, without a person. */
   answers(): Promise<void> {
-    return this.#expectNone('back', PATIENCE_MS, this.#muteFromNow());
+    return this.#expectNone('back', PATIENCE_MS, this.muteFromNow());
   }
 
   /** Every book answers: within `unaidedMs`, or after the one command that Skein names. */
   async back({ unaidedMs = PATIENCE_MS } = {}): Promise<void> {
-    const findings = await this.#lastFindings(unaidedMs, this.#muteFromNow());
+    const findings = await this.#lastFindings(unaidedMs, this.muteFromNow());
     if (findings.length === 0) return;
     const command = await this.#site.terminal.followRemedy().catch((error: unknown) => {
       throw new Violation('back', [...findings, messageOf(error)]);
     });
     this.#site.report(`a person ran the command that Skein named: ${command}`);
     await this.answers();
+  }
+
+  /** Returns a look for the books, other than `except`, that have not answered since this call. */
+  muteFromNow(except: readonly string[] = []): Look {
+    const sinceMs = performance.now();
+    return async () =>
+      this.#ledgersBut(except)
+        .filter((ledger) => !ledger.hasStreak(STREAK, sinceMs))
+        .map(({ name, failure }) => `${name}: ${failure ?? 'some writes fail'}`);
+  }
+
+  /** Returns how long after `sinceMs` the books, other than `except`, last resumed answering. */
+  outageSince(sinceMs: number, except: readonly string[]): number {
+    return Math.max(0, ...this.#ledgersBut(except).map(({ resumedMs }) => resumedMs - sinceMs));
   }
 
   /** The CronJob has succeeded within its period, or does so next time. */
@@ -205,12 +220,8 @@ export class Observer {
     return usage;
   }
 
-  #muteFromNow(): Look {
-    const sinceMs = performance.now();
-    return async () =>
-      this.#ledgers
-        .filter((ledger) => !ledger.hasStreak(STREAK, sinceMs))
-        .map(({ name, failure }) => `${name}: ${failure ?? 'some writes fail'}`);
+  #ledgersBut(names: readonly string[]): Ledger[] {
+    return this.#ledgers.filter(({ name }) => !names.includes(name));
   }
 
   #ledgerOf(book: Book): Ledger {

@@ -1,9 +1,14 @@
 /** Whether the site has the pods that its manifests ask for, and no others. Pure. */
 
 export type Pod = {
-  readonly metadata: { name: string; deletionTimestamp?: string; labels?: { app?: string } };
+  readonly metadata: {
+    name: string;
+    uid?: string;
+    deletionTimestamp?: string;
+    labels?: { app?: string };
+  };
   readonly spec: { nodeName?: string };
-  readonly status: { conditions?: { type: string; status: string }[] };
+  readonly status: { phase?: string; conditions?: { type: string; status: string }[] };
 };
 
 const WANTED = { database: 1, till: 1, web: 2, shelf: 48 };
@@ -25,7 +30,23 @@ export function unrestOf(pods: readonly Pod[], replicas: readonly string[]): str
   return findings;
 }
 
-function isSteady({ metadata, status }: Pod): boolean {
-  const isReady = status.conditions?.find(({ type }) => type === 'Ready')?.status === 'True';
-  return isReady && !metadata.deletionTimestamp && (metadata.labels?.app ?? '') in WANTED;
+/** Describes each lasting pod of `before` that is gone, has failed or is being deleted. */
+export function movedPods(before: readonly Pod[], after: readonly Pod[]): string[] {
+  const staying = after.filter(
+    ({ metadata, status }) => !metadata.deletionTimestamp && status.phase !== 'Failed',
+  );
+  const uids = new Set(staying.map(({ metadata }) => metadata.uid));
+  return before
+    .filter((pod) => isWanted(pod) && !uids.has(pod.metadata.uid))
+    .map(({ metadata, spec }) => `pod ${metadata.name} has left ${spec.nodeName}`);
 }
+
+/** True for a pod that is ready and not being deleted. */
+export function isReady({ metadata, status }: Pod): boolean {
+  const ready = status.conditions?.find(({ type }) => type === 'Ready');
+  return ready?.status === 'True' && !metadata.deletionTimestamp;
+}
+
+const isWanted = ({ metadata }: Pod): boolean => (metadata.labels?.app ?? '') in WANTED;
+
+const isSteady = (pod: Pod): boolean => isReady(pod) && isWanted(pod);

@@ -1,11 +1,10 @@
 /** What an operator can learn from Skein: its commands on the replicas, and the office's alerts. */
 
 import { readFile } from 'node:fs/promises';
+import type { Problem, View } from './blame.ts';
 import { type Alert, firing, isHeartbeat, type Signs } from './signs.ts';
 
 type Output = { readonly code: number; readonly stdout: string; readonly stderr: string };
-
-type Problem = { reason: string; cause: string; remedies: { command?: string }[] };
 
 export type TerminalComponents = {
   /** The replicas on which Skein runs now. */
@@ -28,18 +27,35 @@ const isCurrent = (text: string): boolean =>
 export class Terminal {
   readonly #site: TerminalComponents;
   readonly #notUpInARow = new Map<string, number>();
+  #avoided: string | undefined;
 
   constructor(site: TerminalComponents) {
     this.#site = site;
   }
 
+  /** No command runs on `machine` from now on, since it is broken. Undefined ends that. */
+  avoid(machine: string | undefined): void {
+    this.#avoided = machine;
+  }
+
+  /** Returns what the commands say at each replica that runs. Rejects if one gives no answer. */
+  async views(): Promise<View[]> {
+    const hosts = (await this.#site.running()).filter((host) => host !== this.#avoided);
+    return Promise.all(hosts.map((host) => this.#viewAt(host)));
+  }
+
   /** Returns the signs at each replica that runs. Rejects if one gives no answer. */
   async signs(): Promise<Signs[]> {
-    const hosts = await this.#site.running();
-    if (hosts.length === 0) {
+    const views = await this.views();
+    if (views.length === 0) {
       return [{ 'skein status --check': DARK, 'skein why': DARK, alerts: DARK }];
     }
-    return Promise.all(hosts.map((host) => this.#signsAt(host)));
+    const alerts = await this.alerts();
+    return views.map(({ host, faults, problems }) => ({
+      'skein status --check': faults.map((line) => `${host}: ${line}`),
+      'skein why': problems.map(({ reason, cause }) => `${reason}: ${cause}`),
+      alerts,
+    }));
   }
 
   /** Describes the alerts that fire. */
@@ -68,17 +84,13 @@ export class Terminal {
     return command;
   }
 
-  async #signsAt(host: string): Promise<Signs> {
+  async #viewAt(host: string): Promise<View> {
     const [{ code, stdout, stderr }, problems] = await Promise.all([
       this.#site.shell(host, 'skein status --check'),
       this.#problems(host),
     ]);
     const faults = stdout.match(/^(WARN|FAIL).*/gm) ?? [stderr];
-    return {
-      'skein status --check': code === 0 ? [] : faults.map((line) => `${host}: ${line}`),
-      'skein why': problems.map(({ reason, cause }) => `${reason}: ${cause}`),
-      alerts: await this.alerts(),
-    };
+    return { host, faults: code === 0 ? [] : faults, problems };
   }
 
   async #received(): Promise<Alert[]> {
@@ -92,7 +104,9 @@ export class Terminal {
     const inARow = NOT_UP.test(stderr) ? (this.#notUpInARow.get(host) ?? 0) + 1 : 0;
     this.#notUpInARow.set(host, inARow);
     if (inARow > 0 && inARow <= NOT_UP_IN_A_ROW_MAX)
-      return [{ reason: 'NotUp', cause: stderr, remedies: [] }];
+      return [
+        { subject: { kind: 'Node', name: host }, reason: 'NotUp', cause: stderr, remedies: [] },
+      ];
     if (stdout === '') throw new Error(`skein why on ${host} gives no answer: ${stderr}`);
     const { problems } = JSON.parse(stdout) as { problems: Problem[] };
     return problems.filter(({ cause }) => isCurrent(cause));
