@@ -22,7 +22,7 @@ const CAVEATS = {
 export function ownProblem(aheadMs: number, { basis }: TimeDecision): string | undefined {
   if (Math.abs(aheadMs) < REPORTED_MS_MIN) return undefined;
   const effect = "Skein uses the cluster's time, but the machine's pods see the wrong time";
-  return `the machine's clock is ${difference(aheadMs)}${CAVEATS[basis]}; ${effect}; ${REMEDY}`;
+  return `the machine's clock is ${difference(aheadMs)}${CAVEATS[basis]}; ${effect}`;
 }
 
 type Other = Reading & { readonly node: string; readonly isWitness?: boolean };

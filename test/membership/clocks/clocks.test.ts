@@ -77,7 +77,7 @@ t.test('clocks: the report says how wrong the clock is, and does not change', as
   site.setClock('b', 2 * HOUR_MS);
   await site.run(HOUR_MS / 4);
   t.same(site.reports, [
-    "b: the machine's clock is 2 hours ahead of the cluster's time; Skein uses the cluster's time, but the machine's pods see the wrong time; check its time service with timedatectl",
+    "b: the machine's clock is 2 hours ahead of the cluster's time; Skein uses the cluster's time, but the machine's pods see the wrong time",
   ]);
   t.same(await site.process('b').comparison.compare(), [
     { node: 'a', aheadMs: -2 * HOUR_MS },
@@ -187,6 +187,18 @@ t.test('clocks: a node that boots alone follows its clock, in doubt for ten minu
   site.setClock('a', 0);
   await site.run(REPORTED_MS);
   t.same([site.errors(), site.reports], [{ a: 0 }, []]);
+});
+
+t.test('clocks: a new leader in doubt waits for a round, and any other does not', async (t) => {
+  const site = await Site.start(THREE);
+  site.boot('a', HOUR_MS);
+  const { comparison } = site.process('a');
+  await comparison.compareIfInDoubt();
+  t.same(site.errors(), all(site, 0));
+  await site.run(3000);
+  site.requests = 0;
+  await comparison.compareIfInDoubt();
+  t.equal(site.requests, 0);
 });
 
 t.test('clocks: drift is corrected, and reported only when it is large', async (t) => {
