@@ -231,15 +231,29 @@ t.test('frozen: a leader that wakes after ten seconds shows nothing old', async 
 });
 
 t.test(
-  'clock: an hour ahead, behind and apart: nobody is elected, nobody is refused',
+  'clock: an hour ahead and behind: nobody is refused, and the third node leads',
   async (t) => {
     const before = await agreed();
-    const [ahead = '', behind = ''] = [before.leader, ...othersOf(before.leader)];
+    const [ahead = '', behind = '', right = ''] = [before.leader, ...othersOf(before.leader)];
     const podsBefore = await cluster.kubectl(['get', 'nodes', '-o', 'name']);
     await withFault(before.leader, async () => {
       await cluster.clock(ahead, HOUR_MS);
       await cluster.clock(behind, -HOUR_MS);
-      await Promise.all([pause(5_000), writesGoOn(t)]);
+      const issue = ['create', 'token', 'default', '-n', NAMESPACE, '--duration=10m'];
+      const token = (await cluster.kubectl(issue, { host: behind })).trim();
+      const review = {
+        apiVersion: 'authentication.k8s.io/v1',
+        kind: 'TokenReview',
+        spec: { token },
+      };
+      const check = ['create', '-f', '-', '-o', 'jsonpath={.status.authenticated}'];
+      const isAccepted = await cluster.kubectl(check, {
+        host: ahead,
+        input: JSON.stringify(review),
+      });
+      t.equal(isAccepted, 'true', 'a token of ten minutes is valid across two hours');
+      await writesGoOn(t);
+      await waitFor(`${right} to lead`, async () => (await cluster.leaderNow()) === right);
       for (const host of hosts) {
         // A new connection each time: the wrong clock verifies its certificates.
         const { code, stderr } = await cluster.tryKubectl(
@@ -256,7 +270,6 @@ t.test(
       );
       await cluster.heal();
     });
-    t.strictSame(await agreed(), before, 'no election was held');
     t.equal(await cluster.kubectl(['get', 'nodes', '-o', 'name']), podsBefore);
   },
 );
