@@ -188,3 +188,7 @@ function bodyOf(body: unknown): string | Buffer | undefined {
   if (body === undefined || typeof body === 'string' || Buffer.isBuffer(body)) return body;
   return JSON.stringify(body);
 }
+
+/** True if the request was refused for now, and certainly had no effect. */
+export const isRefusal = (answer: Answer): boolean =>
+  answer.code === 429 || (answer.code === 503 && statusOf(answer).reason === 'ServiceUnavailable');

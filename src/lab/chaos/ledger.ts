@@ -6,7 +6,7 @@
 
 import type { Random } from '../../lib/random.ts';
 import { pause } from '../wait.ts';
-import { type Answer, type Api, NoAnswer, statusOf } from './api-client.ts';
+import { type Answer, type Api, isRefusal, NoAnswer, statusOf } from './api-client.ts';
 
 /** A possible state of a key: a value, or absent. There are several while an outcome is unknown. */
 export type Possible = { readonly value: number | undefined; readonly revision?: number };
@@ -97,7 +97,7 @@ export class Ledger {
     const answer = await client
       .call(host, `${this.path}/${entry.name}`, { deadlineMs: DEADLINE_MS })
       .catch(() => undefined);
-    if (answer === undefined || answer.code === 503) return;
+    if (answer === undefined || answer.code === 503 || isRefusal(answer)) return;
     const value =
       answer.code === 404
         ? undefined
@@ -164,10 +164,8 @@ export class Ledger {
         return answer;
       }
       const { reason, message } = statusOf(answer);
-      if (answer.code === 503 && reason === 'ServiceUnavailable') {
-        // Refused: certainly without effect.
-        this.tally.refused++;
-      } else if (answer.code === 504 && reason === 'Timeout') this.#unknown(entry, value);
+      if (isRefusal(answer)) this.tally.refused++;
+      else if (answer.code === 504 && reason === 'Timeout') this.#unknown(entry, value);
       else this.faults.push(`${what}: ${answer.code} ${reason}: ${message}`);
     } catch (error) {
       if (!(error instanceof NoAnswer)) throw error;

@@ -5,7 +5,7 @@
 
 import type { Random } from '../../lib/random.ts';
 import { pause } from '../wait.ts';
-import { type Answer, type Call, NoAnswer, statusOf } from './api-client.ts';
+import { type Answer, type Call, isRefusal, NoAnswer, statusOf } from './api-client.ts';
 import type { History, WriteCall } from './history.ts';
 import type { LedgerOptions } from './ledger.ts';
 
@@ -224,7 +224,3 @@ export class RegisterClient {
 }
 
 const DEADLINE: Call = { deadlineMs: DEADLINE_MS };
-
-/** Refused for now, certainly without effect. */
-const isRefusal = (answer: Answer): boolean =>
-  answer.code === 429 || (answer.code === 503 && statusOf(answer).reason === 'ServiceUnavailable');

@@ -3,7 +3,7 @@
  * sequence from a seed; then healing, an audit, and a verdict.
  */
 
-import { cp, mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises';
+import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { systemClock } from '../../lib/clock.ts';
 import { messageOf } from '../../lib/errors.ts';
@@ -19,12 +19,12 @@ import { ApiClient } from './api-client.ts';
 import { type Audit, audit } from './audit.ts';
 import { buildWorkImage, Churn } from './churn.ts';
 import { Clients } from './clients.ts';
+import { concludeRun } from './evidence.ts';
 import type { FaultKind } from './fault-kinds.ts';
-import type { History } from './history.ts';
 import { Availability, Containers, Leaders } from './observers.ts';
 import { planSteps, type Step } from './schedule.ts';
 import { Stepper } from './stepper.ts';
-import { passed, type Verdict } from './verdict.ts';
+import type { Verdict } from './verdict.ts';
 
 export type ChaosOptions = {
   readonly seed: number;
@@ -67,16 +67,6 @@ const TRACES_DEADLINE_MS = 5_000;
 /** Time for which clients continue after the last fault. */
 const CALM_MS = 1_000;
 const quiet = (): void => {};
-
-type Evidence = {
-  readonly cluster: LabCluster;
-  readonly history: History;
-  readonly journal: readonly string[];
-  readonly verdict: Verdict;
-};
-
-/** The files of each host that are kept after a failed run. The rest is Docker's data. */
-const PATHS = ['skein.log', 'dockerd.log', 'root/var/lib/skein'];
 
 /**
  * Runs chaos to its verdict; the lab is removed afterwards. Rejects when the lab cannot be started.
@@ -206,15 +196,15 @@ class ChaosRun {
     const verdict = this.#buildVerdict(found, stalls);
     const [cluster, clients, journal] = [this.#cluster, this.#clients, this.#journal];
     const { history } = clients;
-    const { keepBelow } = this.#options;
-    const kept = passed(verdict)
-      ? undefined
-      : await keepEvidence({ cluster, history, journal, verdict }, keepBelow, (line) =>
-          this.#say(line),
-        );
-    const leftovers = await this.#takeDown();
-    const violations = { ...verdict.violations, leftovers };
-    return { verdict: { ...verdict, violations }, clients, kept };
+    const outcome = await concludeRun(
+      { cluster, history, journal, verdict },
+      {
+        below: this.#options.keepBelow,
+        takeDown: () => this.#takeDown(),
+        report: (line) => this.#say(line),
+      },
+    );
+    return { ...outcome, clients };
   }
 
   #buildVerdict({ lost, wrong }: Audit, stalls: readonly string[]): Verdict {
@@ -283,35 +273,4 @@ class ChaosRun {
     this.#journal.push(line);
     this.#options.report(line);
   }
-}
-
-/**
- * Copies the evidence to a new directory in `below`, readable by its owner only; returns its path.
- * Reports files that cannot be copied.
- */
-async function keepEvidence(
-  { cluster, history, journal, verdict }: Evidence,
-  below: string,
-  report: (line: string) => void,
-): Promise<string> {
-  const stamp = new Date().toISOString().replaceAll(':', '-');
-  const directory = `${below}/seed-${verdict.seed}-${stamp}`;
-  await mkdir(directory, { recursive: true, mode: 0o700 });
-  for (const host of cluster.machines) {
-    for (const path of PATHS) {
-      if (host === cluster.witness && path === 'dockerd.log') continue;
-      await cp(`${cluster.directory(host)}/${path}`, `${directory}/${host}/${path}`, {
-        recursive: true,
-        filter: (source) => !source.endsWith('.sock'),
-      }).catch((error: unknown) =>
-        report(`could not keep ${path} of ${host}: ${messageOf(error)}`),
-      );
-    }
-  }
-  const operations = history.keys.flatMap((key) => history.of(key));
-  const lines = operations.map((operation) => JSON.stringify(operation));
-  await writeFile(`${directory}/history.jsonl`, `${lines.join('\n')}\n`);
-  await writeFile(`${directory}/journal.txt`, `${journal.join('\n')}\n`);
-  await writeFile(`${directory}/verdict.json`, `${JSON.stringify(verdict, null, 2)}\n`);
-  return directory;
 }

@@ -38,6 +38,7 @@ class FakeCluster implements Api {
   async call(_host: string, path: string, { method = 'GET', body }: Call = {}): Promise<Answer> {
     await this.#delay();
     const fate = this.#random.float();
+    if (fate < 0.01) return answer(429, { reason: 'TooManyRequests' });
     if (fate < 0.02) return answer(503, { reason: 'ServiceUnavailable' });
     if (fate < 0.04) throw new NoAnswer('refused', false);
     if (fate < 0.06) throw new NoAnswer('lost on the way there', true);

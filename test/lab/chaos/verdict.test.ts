@@ -1,5 +1,9 @@
+import { existsSync, readFileSync } from 'node:fs';
+import { rm } from 'node:fs/promises';
 import t from 'tap';
 import { AffectedHosts } from '../../../src/lab/chaos/affected-hosts.ts';
+import { concludeRun } from '../../../src/lab/chaos/evidence.ts';
+import { History } from '../../../src/lab/chaos/history.ts';
 import { Availability, Containers, Leaders } from '../../../src/lab/chaos/observers.ts';
 import {
   describeVerdict,
@@ -125,3 +129,21 @@ t.test('chaos: a run that has sampled nothing does not pass', async (t) => {
     t.match(describeVerdict({ ...GOOD, ...lack }).at(-1), /^NONE /);
   }
 });
+
+for (const leftovers of [[], ['link sk0']]) {
+  t.test(`chaos: logs are kept only if the run fails: ${leftovers.length} leftovers`, async (t) => {
+    const root = testdir(t, { lab: { node1: { 'skein.log': 'the last words' } } });
+    const directory = (host: string) => `${root}/lab/${host}`;
+    const cluster = { machines: ['node1'], witness: undefined, directory };
+    const takeDown = () => rm(`${root}/lab`, { recursive: true }).then(() => leftovers);
+    const { verdict, kept } = await concludeRun(
+      { cluster, history: new History(), journal: [], verdict: GOOD },
+      { below: `${root}/kept`, takeDown, report: () => {} },
+    );
+    t.equal(passed(verdict), leftovers.length === 0);
+    t.equal(existsSync(`${root}/kept`), leftovers.length > 0);
+    if (kept === undefined) return;
+    t.equal(readFileSync(`${kept}/node1/skein.log`, 'utf8'), 'the last words');
+    t.match(readFileSync(`${kept}/verdict.json`, 'utf8'), 'link sk0');
+  });
+}
