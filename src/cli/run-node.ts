@@ -1,8 +1,11 @@
 /** Runs a node in the foreground: `skein up` and `skein join`. */
 
 import { dataPaths, readNodeFile } from '../data-directory/data-dir.ts';
+import { takeNotifySocket } from '../host/watchdog/notify-socket.ts';
+import { maybeStartWatchdog } from '../host/watchdog/watchdog.ts';
 import { systemClock } from '../lib/clock.ts';
 import { hasCode, messageOf, SkeinError } from '../lib/errors.ts';
+import { overdueMsOf } from '../lib/event-loop/loop-beats.ts';
 import { keepTickShape } from '../lib/event-loop/tick-shape.ts';
 import { createLogger, type Logger } from '../lib/logger.ts';
 import { startConsensusThread } from '../node/consensus-thread.ts';
@@ -116,6 +119,7 @@ export async function runHere(
   }: RunOptions & Pick<StartOptions, 'features'> & { readonly warnings: readonly string[] },
 ): Promise<never> {
   keepTickShape();
+  const notifySocket = takeNotifySocket();
   const logBindings = { node: config.nodeName };
   const log = createLogger(config.logLevel, logBindings);
   for (const warning of warnings) log.warn({ warning }, 'the configuration needs a correction');
@@ -127,6 +131,11 @@ export async function runHere(
     file?.role === 'worker'
       ? undefined
       : startConsensusThread({ log, logLevel: config.logLevel, logBindings });
+  const consensusOverdueMs = () => (thread ? overdueMsOf(thread.beats, 'consensus') : 0);
+  const watchdog = maybeStartWatchdog(
+    { clock: systemClock, log, consensusOverdueMs },
+    notifySocket,
+  );
   let code: number | 'again';
   try {
     const [{ startNode, withFormerFamily }, { watchAddress }, role] = await Promise.all([
@@ -140,6 +149,7 @@ export async function runHere(
     code = await runNode(isGiven ? config : await withFormerFamily(config), options, {
       start: async (settings, starting) => {
         const node = await startNode(settings, { ...starting, log, role, features });
+        watchdog?.onStarted();
         maybeWelcome(settings, log);
         return node;
       },
@@ -158,11 +168,13 @@ export async function runHere(
   }
   if (code !== 'again') process.exit(code);
   await thread?.stop();
+  watchdog?.disarm();
   // execve keeps the pid, so that a supervisor sees the same process, with a fresh memory.
   const { execPath, execArgv, argv, env } = process;
   // `skein join` has taken the token out of the environment, and refuses to run without one.
   const token = options.token === undefined ? {} : { SKEIN_TOKEN: options.token };
-  process.execve?.(execPath, [execPath, ...execArgv, ...argv.slice(1)], { ...env, ...token });
+  const variables = { ...env, ...token, ...notifySocket?.variables };
+  process.execve?.(execPath, [execPath, ...execArgv, ...argv.slice(1)], variables);
   // Without execve the supervisor has to start the process again.
   process.exit(1);
 }

@@ -2,6 +2,9 @@
 
 import type { SiteReport } from '../control/witness-types.ts';
 import type { Feature } from '../extension/feature.ts';
+import { takeNotifySocket } from '../host/watchdog/notify-socket.ts';
+import { maybeStartWatchdog } from '../host/watchdog/watchdog.ts';
+import { systemClock } from '../lib/clock.ts';
 import { hasCode, SkeinError } from '../lib/errors.ts';
 import { joinHostPort } from '../lib/ip.ts';
 import { createLogger } from '../lib/logger.ts';
@@ -58,13 +61,15 @@ export async function runWitness({ flags, token, asService, features }: WitnessR
     if (flags.logLevel) sayAside('warning: --log-level: the witness runs already, with its own');
     return join(dataDir, token, settings);
   }
-  const { startWitnessProcess } = await import('../witness/process.ts');
   const log = createLogger(logLevel, { node: 'witness' }, { sync: true });
+  const watchdog = maybeStartWatchdog({ clock: systemClock, log }, takeNotifySocket());
+  const { startWitnessProcess } = await import('../witness/process.ts');
   const own = await startWitnessProcess(dataDir, {
     log,
     features,
     ...(token === undefined && { settings }),
   });
+  watchdog?.onStarted();
   let isStopping = false;
   const stop = (): void => {
     if (isStopping) process.exit(1);

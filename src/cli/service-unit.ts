@@ -61,8 +61,8 @@ RestartSec=2
 # Containers are not of this service: they go on while it is stopped.
 KillMode=mixed
 TimeoutStopSec=40
-# With systemd-notify the node asks for more time when it stops its pods.
-NotifyAccess=all
+# The node arms systemd's watchdog, and asks for more time when it stops its pods.
+NotifyAccess=main
 LimitNOFILE=1048576
 TasksMax=infinity
 # Beside all slices instead of in one of them, so that the weights below count against pods and whatever else runs here.
@@ -96,6 +96,8 @@ StartLimitIntervalSec=0
 ExecStart="${program.replaceAll('%', '%%')}" up --witness --foreground --data-dir ${WITNESS_DATA_DIR}
 Restart=always
 RestartSec=2
+# The witness arms systemd's watchdog.
+NotifyAccess=main
 # A user of its own, which can write only these two directories.
 DynamicUser=yes${isPackaged ? `\nSupplementaryGroups=${INSTALLER}` : ''}
 StateDirectory=skein-witness

@@ -16,6 +16,7 @@ import type { NodeConfig, SettingKey } from '../../settings/settings.ts';
 import { withRecordedSettings } from '../host-changes.ts';
 import { findLeftovers } from '../leftovers.ts';
 import { hasNetworkManager } from '../network-manager.ts';
+import { hasSystemd } from '../node-process.ts';
 import { checkDocker } from './docker-checks.ts';
 import {
   type Finding,
@@ -38,6 +39,7 @@ import {
 import { checkPrograms } from './program-checks.ts';
 import { ruleSamples } from './rule-samples.ts';
 import { checkSecurity } from './security-checks.ts';
+import { checkServices } from './service-checks.ts';
 import { checkSettings } from './settings-checks.ts';
 import { checkVolumes } from './volume-checks.ts';
 
@@ -125,6 +127,7 @@ async function checksFor(
     disk: () => checkDisk(config),
     volumes: checkVolumes,
     security: () => checkSecurity(config.dataDir),
+    ...(hasSystemd() && { service: checkServices }),
     leftovers: async () =>
       orElse(
         (await findLeftovers(config)).map(({ what, remedy }) => warning(what, remedy)),

@@ -1,6 +1,7 @@
 /** The calls to systemd that a shutdown needs. systemctl reaches systemd even without D-Bus. */
 
 import { runCommand } from '../../lib/linux/command.ts';
+import { takeNotifySocket } from '../watchdog/notify-socket.ts';
 
 const DEADLINE_MS = 10_000;
 
@@ -15,7 +16,5 @@ export async function isSystemStopping(): Promise<boolean> {
  * nothing outside a unit with NotifyAccess. Rejects with command-failed.
  */
 export async function extendStopTimeout(delayMs: number): Promise<void> {
-  if (!process.env['NOTIFY_SOCKET']) return;
-  const args = [`EXTEND_TIMEOUT_USEC=${Math.ceil(delayMs) * 1000}`];
-  await runCommand('systemd-notify', args, { deadlineMs: DEADLINE_MS });
+  takeNotifySocket()?.send(`EXTEND_TIMEOUT_USEC=${Math.ceil(delayMs) * 1000}`);
 }

@@ -26,6 +26,13 @@ export function createBeatTable(): SharedArrayBuffer {
   return new SharedArrayBuffer(2 * SLOT_BYTES);
 }
 
+/** Returns how long the beat of the loop `name` is overdue: 0 if it is not, or is not watched. */
+export function overdueMsOf(table: SharedArrayBuffer, name: LoopName, now = monotonicMs): number {
+  const slot = new Int32Array(table, name === 'api' ? 0 : SLOT_BYTES, WIDTH);
+  if (Atomics.load(slot, WATCHED) === 0) return 0;
+  return Math.max(0, (now() - Atomics.load(slot, DUE)) | 0);
+}
+
 export type LoopBeatsOptions = {
   readonly name: LoopName;
   readonly threadId: number;
