@@ -15,6 +15,8 @@ import { NodeEvidence } from '../health/node-evidence.ts';
 import { watchProcessor } from '../health/processor-watch.ts';
 import { cleanUpHost } from '../host/cleanup.ts';
 import { checkPorts } from '../host/free-ports.ts';
+import { dockerServiceAt } from '../host/hung-docker/docker-service.ts';
+import { restartHungDocker } from '../host/hung-docker/restart-hung-docker.ts';
 import { releaseAfterStart } from '../host/idle-memory.ts';
 import { findLeftovers } from '../host/leftovers.ts';
 import { hasSystemd } from '../host/node-process.ts';
@@ -197,6 +199,12 @@ async function start(
   };
   await requireNoRefusal(paths.root);
   await checkPorts(config);
+  // Before the role starts, because its start waits for Docker.
+  const endRestarts = restartHungDocker({
+    ...shared,
+    docker: dockerServiceAt(config.dockerSocket),
+  });
+  stops.add('restart of a hung Docker', async () => endRestarts());
   await begin('cluster');
   const { detectedAddresses, ...parts } = await role.start({ ...starting, config, paths, begin });
   const volumes = volumesIn(paths.volumes);
