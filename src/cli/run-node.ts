@@ -7,6 +7,7 @@ import { systemClock } from '../lib/clock.ts';
 import { hasCode, messageOf, SkeinError } from '../lib/errors.ts';
 import { overdueMsOf } from '../lib/event-loop/loop-beats.ts';
 import { keepTickShape } from '../lib/event-loop/tick-shape.ts';
+import { keepLastReadings } from '../lib/linux/descriptors.ts';
 import { createLogger, type Logger } from '../lib/logger.ts';
 import { startConsensusThread } from '../node/consensus-thread.ts';
 import type { RunningNode, StartOptions } from '../node/node.ts';
@@ -119,6 +120,7 @@ export async function runHere(
   }: RunOptions & Pick<StartOptions, 'features'> & { readonly warnings: readonly string[] },
 ): Promise<never> {
   keepTickShape();
+  keepLastReadings();
   const notifySocket = takeNotifySocket();
   const logBindings = { node: config.nodeName };
   const log = createLogger(config.logLevel, logBindings);

@@ -7,6 +7,7 @@ import { maybeStartWatchdog } from '../host/watchdog/watchdog.ts';
 import { systemClock } from '../lib/clock.ts';
 import { hasCode, SkeinError } from '../lib/errors.ts';
 import { joinHostPort } from '../lib/ip.ts';
+import { keepLastReadings } from '../lib/linux/descriptors.ts';
 import { createLogger } from '../lib/logger.ts';
 import { nameAsGiven, settingOf } from '../settings/config.ts';
 import { SETTING_KEYS, type SettingKey, variableOf } from '../settings/settings.ts';
@@ -62,6 +63,7 @@ export async function runWitness({ flags, token, asService, features }: WitnessR
     return join(dataDir, token, settings);
   }
   const log = createLogger(logLevel, { node: 'witness' }, { sync: true });
+  keepLastReadings();
   const watchdog = maybeStartWatchdog({ clock: systemClock, log }, takeNotifySocket());
   const { startWitnessProcess } = await import('../witness/process.ts');
   const own = await startWitnessProcess(dataDir, {

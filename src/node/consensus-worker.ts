@@ -25,6 +25,7 @@ import { watchLoop } from '../lib/event-loop/loop-watch.ts';
 import { ThreadCalls } from '../lib/event-loop/thread-calls.ts';
 import { threadPort } from '../lib/event-loop/thread-port.ts';
 import { keepTickShape } from '../lib/event-loop/tick-shape.ts';
+import { keepLastReadings } from '../lib/linux/descriptors.ts';
 import { raiseThreadPriority } from '../lib/linux/thread-priority.ts';
 import { createLogger, type LogLevel } from '../lib/logger.ts';
 import { Registry } from '../lib/metrics.ts';
@@ -79,6 +80,7 @@ flushCompileCache();
 // If the permission is missing, the main thread has already logged that.
 raiseThreadPriority();
 keepTickShape();
+keepLastReadings();
 watchLoop({ log: logger, metrics }, { name: 'consensus', beats });
 let mesh: MeshNode | undefined;
 let linkReports: LinkReports | undefined;

@@ -1,6 +1,8 @@
-/** Whether this process can still open file descriptors. */
+/** Keeps this process alive while it has no free file descriptors. */
 
 import { closeSync, openSync } from 'node:fs';
+import { syncBuiltinESMExports } from 'node:module';
+import os from 'node:os';
 import { koffi } from './ffi.ts';
 
 const F_DUPFD_CLOEXEC = 1030;
@@ -9,7 +11,7 @@ let fcntl: ((fd: number, command: number, lowest: number) => number) | undefined
 
 /**
  * True if `count` further descriptors can be open at once. The function opens and closes them,
- * because counting the open ones takes a descriptor too, and up to a second at a high limit.
+ * because counting the open ones means listing up to a million of them.
  */
 export function hasFreeDescriptors(count: number): boolean {
   const taken: number[] = [];
@@ -30,4 +32,30 @@ export function hasFreeDescriptors(count: number): boolean {
   } finally {
     for (const fd of taken) closeSync(fd);
   }
+}
+
+/**
+ * Makes `os.networkInterfaces` and `process.memoryUsage.rss` of the calling thread return their last
+ * result instead of throwing. Both open a descriptor, which their callers do not expect: an error in
+ * a timer ends the process. The functions are replaced in place, because libp2p calls the first too.
+ */
+export function keepLastReadings(): void {
+  os.networkInterfaces = orLastResult(os.networkInterfaces);
+  process.memoryUsage.rss = orLastResult(process.memoryUsage.rss);
+  syncBuiltinESMExports();
+}
+
+function orLastResult<T>(read: () => T): () => T {
+  let last: T | undefined;
+  const maybeRead = (): T | undefined => {
+    try {
+      last = read();
+    } catch {
+      // The next call reads again.
+    }
+    return last;
+  };
+  maybeRead();
+  // Without any result so far, the caller gets the error.
+  return () => maybeRead() ?? read();
 }

@@ -3,7 +3,16 @@
  * deadline. It outlives the node's process and does not need Docker.
  */
 
-import { existsSync, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import {
+  existsSync,
+  mkdirSync,
+  openSync,
+  readFileSync,
+  readSync,
+  renameSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs';
 import {
   access,
   mkdir,
@@ -118,6 +127,10 @@ guard &
 echo $! > pid
 `;
 
+const UPTIME_BYTES_MAX = 32;
+/** /proc/uptime stays open, so that a process without free descriptors can still read the clock. */
+let uptimeFile: number | undefined;
+
 /**
  * The machine's watchdogs. Files in /run and /proc are accessed synchronously: a renewal must not
  * queue in the thread pool behind a slow disk.
@@ -126,6 +139,7 @@ export class ProcessWatchdogs implements Watchdogs {
   readonly #records: string;
   readonly #cgroupRoot: string;
   readonly #runDirectory: string;
+  readonly #uptime: number;
   /** Uids for which this process has written the record and the list of cgroups. */
   readonly #prepared = new Set<string>();
 
@@ -133,10 +147,14 @@ export class ProcessWatchdogs implements Watchdogs {
     this.#records = join(root, 'fencing');
     this.#cgroupRoot = cgroupRoot;
     this.#runDirectory = runDirectory;
+    uptimeFile ??= openSync('/proc/uptime', 'r');
+    this.#uptime = uptimeFile;
   }
 
   nowMs(): number {
-    return Number.parseFloat(readFileSync('/proc/uptime', 'utf8')) * 1000;
+    const text = Buffer.alloc(UPTIME_BYTES_MAX);
+    readSync(this.#uptime, text, { position: 0 });
+    return Number.parseFloat(text.toString('latin1')) * 1000;
   }
 
   async recorded(): Promise<readonly LeasedPod[]> {

@@ -134,13 +134,20 @@ export function deletedPod(pod: Pod): Pod {
   return { metadata, spec: { containers: [] }, status: { phase: 'Failed' } };
 }
 
-/** Removes the directories, mounts and cgroups of pods that are finished or unknown. */
+/**
+ * Removes the directories, mounts and cgroups of pods that are finished or unknown. Never rejects:
+ * the next relist tries again.
+ */
 export async function cleanUpOrphanedPodDirs(
   services: PodServices,
   isInUse: (uid: string) => boolean,
 ): Promise<void> {
   const { checkpoints, volumes, log } = services;
-  for (const uid of new Set([...(await checkpoints.uids()), ...(await volumes.uids())])) {
+  const lists = await Promise.all([checkpoints.uids(), volumes.uids()]).catch((error: unknown) => {
+    log.warn({ error: messageOf(error) }, 'failed to list pod directories');
+    return [];
+  });
+  for (const uid of new Set(lists.flat())) {
     if (isInUse(uid)) continue;
     await removePodResources(services, uid).catch((error: unknown) => {
       log.warn({ uid, error: messageOf(error) }, 'failed to remove orphaned pod directory');
