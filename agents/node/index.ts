@@ -123,7 +123,7 @@ export function createNodeAgents(deps: NodeAgentsDeps, options: NodeAgentsOption
     agent: announcer,
     addresses,
     announced,
-  } = createAnnouncerAgent(routed, options.announcer);
+  } = createAnnouncerAgent({ ...routed, verdicts: deps }, options.announcer);
   const dns = createDnsAgent(routed, { ...options.dns, isWorker: deps.objectApi === undefined });
   const ingress = createIngressAgent(routed, options.ingress);
   const { agents: volumes, ...ofVolumes } = volumesOnDisk(deps, options);

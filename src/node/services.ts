@@ -311,7 +311,13 @@ async function createAgents(
     priority: () => shared.priorityProblem,
     settings: () => bindProblem(config, isBehindNat),
   };
-  const health = new NodeHealthChecks(core, { pods: created.pods, ruleHealth, problems, cutOff });
+  const health = new NodeHealthChecks(core, {
+    pods: created.pods,
+    ruleHealth,
+    evidence: shared.evidence,
+    problems,
+    cutOff,
+  });
   return { created, health, agentDeps: basics, cutOff };
 }
 

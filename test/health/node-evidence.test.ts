@@ -6,6 +6,8 @@ import { NodeEvidence } from '../../src/health/node-evidence.ts';
 import { sleep } from '../../src/lib/async.ts';
 import { silentLogger } from '../../src/lib/logger.ts';
 import { parseReport } from '../../src/membership/liveness/protocol.ts';
+import { agentFindings } from '../../src/node/control/agent-health.ts';
+import { createLocalStore } from '../support/local-store.ts';
 import { testdir } from '../support/testdir.ts';
 import { VirtualClock } from '../support/virtual-clock.ts';
 
@@ -144,3 +146,16 @@ t.test('report: symptoms of unknown parts and malformed ones are left out', asyn
   });
   t.strictSame(parseReport({ kind: 'running', symptoms: 7 }), { kind: 'running' });
 });
+
+t.test(
+  "status: a node shows its own symptom, since it may never read the leader's verdict",
+  async (t) => {
+    const { evidence, clock } = start();
+    const core = { store: createLocalStore({ clock }), cluster: {}, detectedAddresses: [] };
+    const sources = { evidence, ruleHealth: { refusals: () => [] }, problems: {} };
+    const failing = () => agentFindings(core as never, sources as never).filter(({ why }) => why);
+    t.same(failing(), []);
+    evidence.note('disk', 'a write does not end');
+    t.same(failing(), [{ check: 'machine', why: 'a write does not end' }]);
+  },
+);

@@ -17,10 +17,12 @@ import {
   nodeAgent,
 } from '../common/node-agent.ts';
 import type { Announcer, AnnouncerPorts, AnnouncerSettings } from './announcer.ts';
+import { serveVerdicts, type VerdictSources } from './own-verdict.ts';
 
 export type AnnouncerAgentDeps = NodeAgentDeps & {
   readonly members: Pick<Members, 'count' | 'followApiAddress' | 'ownApi' | 'split'>;
   readonly ruleHealth: RuleHealth;
+  readonly verdicts: VerdictSources;
   /** Resolves when this node may serve; rejects with aborted. Default: at once. */
   readonly untilMayServe?: (signal: AbortSignal) => Promise<void>;
 };
@@ -56,16 +58,23 @@ export function createAnnouncerAgent(
   readonly addresses: AnnouncedAddresses;
   readonly announced: () => Promise<readonly string[]>;
 } {
-  const { members } = deps;
+  const { members, verdicts } = deps;
   // Kept outside the agent's function, so that a restart of the agent during a shutdown does not
   // announce the addresses again.
   let isWithdrawn = false;
   const agent = nodeAgent(deps, { name: 'announcer' }, (context) => {
+    serveVerdicts(context, verdicts);
     let announcer: Promise<Announcer> | undefined;
     const load = async (): Promise<Announcer> => {
       const { Announcer } = await import('./announcer.ts');
       const ports = await machine.open(context);
-      const components = { ...context, ...ports, members, isWithdrawn: () => isWithdrawn };
+      const components = {
+        ...context,
+        ...ports,
+        members,
+        verdicts,
+        isWithdrawn: () => isWithdrawn,
+      };
       return new Announcer(components, options);
     };
     const loadOnceNeeded = async (): Promise<void> => {

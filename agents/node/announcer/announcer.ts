@@ -49,8 +49,7 @@ type AnnouncerDeps = NodeAgentContext &
   AnnouncerPorts & {
     readonly members: Pick<Members, 'followApiAddress' | 'split'>;
     readonly isWithdrawn: () => boolean;
-    /** Default: only the informer's Node tells whether this node is out of service. */
-    readonly verdicts?: VerdictSources | undefined;
+    readonly verdicts: VerdictSources;
   };
 
 const PORTS = 'ports';
@@ -92,7 +91,7 @@ export class Announcer {
     addBalancerIndexes(deps.client);
     this.#addresses = syncQueue(deps, { name: 'announcer-addresses', run: () => this.#announce() });
     const changed = () => this.#addresses.request();
-    this.#isToldOut = deps.verdicts ? followOwnVerdict(deps, deps.verdicts, changed) : () => false;
+    this.#isToldOut = followOwnVerdict(deps, deps.verdicts, changed);
     deps.reconcile({
       name: 'announcer',
       watches: [

@@ -6,6 +6,7 @@ import type { RuleHealth } from '../../../agents/node/common/nftables/rule-healt
 import { describeRefusals } from '../../../agents/node/common/rules-condition.ts';
 import { RUNTIME_UNTRIED } from '../../../agents/node/pods/kubelet.ts';
 import type { PodsAgent } from '../../../agents/node/pods/pods-agent.ts';
+import type { Evidence, NodePart } from '../../contracts/node-health.ts';
 import { restartAdvice } from '../../membership/second-family.ts';
 import { missingAddresses, type OwnAddresses } from '../../settings/own-addresses.ts';
 import type { CommonCore } from '../context.ts';
@@ -16,6 +17,8 @@ export type HealthSources = {
   readonly pods: Pick<PodsAgent, 'runtimeProblem' | 'isShuttingDown'>;
   /** A refused nftables table fails `skein status`, but the node stays Ready. */
   readonly ruleHealth: Pick<RuleHealth, 'refusals'>;
+  /** Default: the node has no symptoms. */
+  readonly evidence?: Pick<Evidence, 'symptoms'>;
   /**
    * Warnings, by the name of their check. They do not fail the check, since a node works without a
    * resolver or a proxy.
@@ -28,14 +31,21 @@ export type HealthSources = {
   readonly cutOff?: () => string | undefined;
 };
 
+/**
+ * The parts that have no other check. A node with such a fault may never read the leader's verdict,
+ * so its own status must show the symptom.
+ */
+const UNCHECKED_PARTS: readonly NodePart[] = ['descriptors', 'disk', 'link'];
+
 /** Returns the checks that fail or warn, besides that of the runtime. */
 export function agentFindings(
   core: Pick<CommonCore, 'store' | 'cluster'> & OwnAddresses,
-  { ruleHealth, problems, cutOff }: HealthSources,
+  { ruleHealth, evidence, problems, cutOff }: HealthSources,
 ): NodeHealth[] {
   const advice = restartAdvice(core.store, core.cluster);
   const refused = describeRefusals(ruleHealth.refusals());
   const split = cutOff?.();
+  const broken = evidence?.symptoms().find(({ part }) => UNCHECKED_PARTS.includes(part));
   const warnings = Object.entries(problems).map(([check, problem]) => ({
     check,
     why: undefined,
@@ -43,6 +53,7 @@ export function agentFindings(
   }));
   return [
     ...(split === undefined ? [] : [{ check: 'split', why: split }]),
+    ...(broken === undefined ? [] : [{ check: 'machine', why: broken.detail }]),
     ...(refused === undefined ? [] : [{ check: 'rules', why: refused.message }]),
     ...(advice === undefined ? [] : [{ check: 'families', why: undefined, note: advice }]),
     ...missingAddresses(core).map((note) => ({ check: 'address', why: undefined, note })),

@@ -107,7 +107,12 @@ async function startWorker(
       .filter(Boolean)
       .join('; ') || undefined;
   const problems = { priority: () => shared.priorityProblem, settings };
-  health = { pods, ruleHealth, problems: { ...agents.problems, ...problems } };
+  health = {
+    pods,
+    ruleHealth,
+    evidence: shared.evidence,
+    problems: { ...agents.problems, ...problems },
+  };
   const sources = health;
   const host = nodeHost(context, {
     ...forFeatures,

@@ -4,6 +4,7 @@ import { isManaged, targetPortOf } from '../../../../agents/cluster/common/endpo
 import { isPodActive, isPodReady } from '../../../../agents/cluster/common/pods.ts';
 import { isIngressService } from '../../../../agents/cluster/ingress/decide-service.ts';
 import { addBalancerIndexes, slicesOf } from '../../../../agents/common/load-balancers.ts';
+import { isReadyButForItsNode } from '../../../../agents/common/node-health.ts';
 import { podEndpoint } from '../../../../agents/node/policy/endpoint.ts';
 import { type Policy, parsePolicy } from '../../../../agents/node/policy/policy.ts';
 import { decideConnection } from '../../../../agents/node/policy/verdict.ts';
@@ -36,13 +37,15 @@ export function* evaluateEndpoints(service: Service, world: World): Steps<Findin
   if (!isManaged(service)) return evaluateSlices(service, world);
   if (!mayReadAll(world, 'Pod', service.metadata.namespace))
     return unknown('PodsHidden', `You may not read the pods behind ${title}`);
-  const { active, ready } = yield* groupPods(world, selectionOf(service), {
+  const { active, lastResort, ...groups } = yield* groupPods(world, selectionOf(service), {
     active: isPodActive,
+    lastResort: (pod) => isPodActive(pod) && isReadyButForItsNode(pod),
     ready: (pod) =>
       isPodActive(pod) &&
       (isPodReady(pod) || Boolean(publishNotReadyAddresses && pod.status?.podIP)),
   });
   if (active.count === 0) return yield* evaluateSelector(service, world);
+  const ready = groups.ready.count > 0 ? groups.ready : lastResort;
   if (ready.count === 0) return yield* evaluateUnready(service, active, world);
   const { sample } = ready;
   const fault =

@@ -7,12 +7,15 @@ import {
   portKey,
 } from '../../../../agents/common/load-balancers.ts';
 import { createAnnouncerAgent } from '../../../../agents/node/announcer/announcer-agent.ts';
+import type { VerdictSources } from '../../../../agents/node/announcer/own-verdict.ts';
 import type { Announcement } from '../../../../agents/node/announcer/plan.ts';
-import type { ApiAddress } from '../../../../agents/node/common/members.ts';
+import type { ApiAddress, Members, MeshLink } from '../../../../agents/node/common/members.ts';
 import { RuleHealth } from '../../../../agents/node/common/nftables/rule-health.ts';
 import { parseKey } from '../../../../src/client/keys.ts';
 import type { Client, KindName } from '../../../../src/client/types.ts';
 import type { Split, SplitState } from '../../../../src/contracts/split.ts';
+import { NodeEvidence } from '../../../../src/health/node-evidence.ts';
+import { silentLogger } from '../../../../src/lib/logger.ts';
 import type { Service } from '../../../../src/resources/generated/kinds.ts';
 import { agentDeps } from '../../node/common/agent-deps.ts';
 import { node, TestCluster } from '../support.ts';
@@ -66,6 +69,23 @@ export async function start(t: Test, apiAddress?: ApiAddress) {
     followers.get(nodeName)?.changed();
     return settle();
   };
+  const handlers = new Map<string, Parameters<Members['serve']>[1]>();
+  /** By node, since its last start. */
+  const evidence = new Map<string, NodeEvidence>();
+  const verdictsOf = (self: string): VerdictSources => {
+    const own = new NodeEvidence({ clock: cluster.clock, log: silentLogger });
+    evidence.set(self, own);
+    const others = ['a', 'b'].filter((name) => name !== self);
+    return {
+      evidence: own,
+      members: {
+        hasLeader: () => true,
+        links: () => others.map((node) => ({ node }) as MeshLink),
+        serve: (_, handler) => void handlers.set(self, handler),
+        request: async (node, _, { signal }) => handlers.get(node)?.(self, signal),
+      },
+    };
+  };
   const announcers = new Map<string, ReturnType<typeof createAnnouncerAgent>>();
   const kill = (name: string) => void announcers.get(name)?.agent.stop();
   const run = (nodeName: string, enabled = true, own: Client = client) => {
@@ -97,7 +117,12 @@ export async function start(t: Test, apiAddress?: ApiAddress) {
     };
     const deps = agentDeps(t, { client: own, clock: cluster.clock }, nodeName);
     const announcer = createAnnouncerAgent(
-      { ...deps, members: { ...members, split }, ruleHealth: new RuleHealth(deps.clock) },
+      {
+        ...deps,
+        members: { ...members, split },
+        verdicts: verdictsOf(nodeName),
+        ruleHealth: new RuleHealth(deps.clock),
+      },
       { enabled, api: { address: '::', port: 6443 }, nodeAddresses: [], defaultPool: [] },
       {
         daemon: { directory: import.meta.dirname },
@@ -150,6 +175,7 @@ export async function start(t: Test, apiAddress?: ApiAddress) {
     taken,
     lists,
     setSplit,
+    evidence,
     run,
     kill,
     settle,

@@ -106,3 +106,48 @@ t.test(
     t.strictSame(await later(), [FIRST, SECOND, API], 'with a quorum VRRP alone decides');
   },
 );
+
+const verdict = (isOut: boolean) => ({
+  status: {
+    conditions: [
+      { type: 'Ready', status: isOut ? 'False' : 'True' },
+      { type: 'Impaired', status: isOut ? 'True' : 'False' },
+    ],
+  },
+});
+
+t.test(
+  'announcer: a node that is out of service leaves its addresses to a Ready one',
+  async (t) => {
+    const { patch, held } = await setUp(t);
+    await patch('Node', 'a', verdict(true));
+    t.strictSame(held(), { announced: [], tracked: undefined });
+    await patch('Node', 'b', verdict(true));
+    t.strictSame(held(), { announced: [FIRST, API], tracked: API }, 'unless there is none');
+  },
+);
+
+t.test('announcer: a node with an outdated state asks another for its verdict', async (t) => {
+  const { cluster, client, run, patch, held, evidence } = await setUp(t);
+  const nodes = client.informer('Node');
+  const outdated = nodes.list();
+  const frozen = new Proxy(nodes, {
+    get(target, member) {
+      if (member === 'list') return () => outdated;
+      if (member === 'get')
+        return ({ name }: { name: string }) => outdated.find((one) => one.metadata.name === name);
+      const value = Reflect.get(target, member);
+      return typeof value === 'function' ? value.bind(target) : value;
+    },
+  });
+  run('a', true, withInformers(client, { Node: frozen }));
+  evidence.get('a')?.note('cluster-state', 'no leader');
+  await cluster.pass(2500);
+  t.strictSame(held(), { announced: [FIRST, API], tracked: API }, 'a symptom alone is no verdict');
+  await patch('Node', 'a', verdict(true));
+  await cluster.pass(2500);
+  t.strictSame(held(), { announced: [], tracked: undefined });
+  evidence.get('b')?.note('cluster-state', 'no leader');
+  await cluster.pass(2500);
+  t.strictSame(held(), { announced: [FIRST, API], tracked: API }, 'nor is an outdated one');
+});

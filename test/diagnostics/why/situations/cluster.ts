@@ -146,6 +146,10 @@ export const CLUSTER: readonly Situation[] = [
     reason: 'RuntimeDown',
     cause: /Node b cannot run containers: containerd does not answer/,
   },
+  pressure('Impaired', /Node b has a broken disk: a write does not end$/, {
+    reason: 'DiskFault',
+    message: 'a write does not end',
+  }),
   pressure('DiskPressure', /Node b has a full disk/),
   pressure('MemoryPressure', /Node b is low on memory/),
   pressure('NetworkRulesRefused', /kernel of node b refuses nftables rules: no policies$/, {
