@@ -106,7 +106,7 @@ export type Member = {
 /** A witness has no Node, and so lacks the other fields of a Member. */
 export type Witness = Pick<Member, 'node' | 'connected' | 'version'> & {
   readonly voter: boolean;
-  /** What the leader has found wrong with the witness, such as "has no link to the leader". */
+  /** What a replica has found wrong with the witness, such as "has no link to node2". */
   readonly fault?: string;
 };
 

@@ -32,7 +32,7 @@ export type WitnessStatus = Pick<
 > & {
   /** False while it catches up, and while the cluster has an odd number of voters without it. */
   readonly voter: boolean;
-  /** What the leader has found wrong with the witness, such as "has no link to the leader". */
+  /** What a replica has found wrong with the witness, such as "has no link to node2". */
   readonly fault?: string;
   readonly metered?: true;
 };

@@ -1,37 +1,39 @@
 import t, { type Test } from 'tap';
-import type { ConsensusStatus, LeadershipEvent } from '../../src/consensus/types.ts';
+import type { ConsensusStatus } from '../../src/consensus/types.ts';
 import { lostWitnesses } from '../../src/diagnostics/overview/compose.ts';
 import { silentLogger as log } from '../../src/lib/logger.ts';
-import { putRecord } from '../../src/membership/members.ts';
+import { putMember, putRecord } from '../../src/membership/members.ts';
 import { readWitnessFaults, watchWitnessFaults } from '../../src/membership/witness-faults.ts';
 import { witnessKey } from '../../src/membership/witness-records.ts';
 import { createLocalStore } from '../support/local-store.ts';
 import { VirtualClock } from '../support/virtual-clock.ts';
 
-/** A leader of term 2 with the witness `w`, whose state is in `world`. */
+const MEMBER = { peer: 'a', node: 'node1', api: '', addresses: [], start: 1, incarnation: 'first' };
+
+/** The replica `a` with the witness `w`, whose state is in `world`. */
 async function bench(t: Test) {
   const clock = new VirtualClock();
   const store = createLocalStore();
-  const world = { commit: 10, match: 10, state: 'replicate', connected: true };
-  let emit = (_: LeadershipEvent) => {};
-  const consensus = {
-    status: () =>
-      ({
-        term: 2,
-        commit: world.commit,
-        progress: [{ node: 'w', ...world }],
-      }) as unknown as ConsensusStatus,
-    onLeadership: (listener: typeof emit) => {
-      emit = listener;
-      return () => {};
-    },
+  const world = {
+    ...{ leads: true, commit: 10, match: 10, state: 'replicate' },
+    voters: ['a', 'b', 'w'],
+    link: { connected: true } as { connected: boolean; via?: string },
   };
-  const peers = () => [
-    { peer: 'w', connected: world.connected, witness: true as const, addresses: [] },
-  ];
-  t.teardown(watchWitnessFaults({ mesh: { peers }, consensus, store, clock, log }));
-  const lead = (kind: 'gained' | 'lost') => emit({ kind, term: consensus.status().term });
-  lead('gained');
+  const status = () => {
+    const { leads, commit, match, state, voters } = world;
+    const progress = leads ? [{ node: 'w', match, state }] : [];
+    return {
+      nodeId: 'a',
+      leader: leads ? 'a' : 'b',
+      commit,
+      progress,
+      confState: { voters },
+    } as unknown as ConsensusStatus;
+  };
+  const peers = () => [{ peer: 'w', ...world.link, witness: true as const, addresses: [] }];
+  const mesh = { self: 'a', incarnation: 'first', peers };
+  await putMember(store, MEMBER);
+  t.teardown(watchWitnessFaults({ mesh, consensus: { status }, store, clock, log }));
   t.equal(clock.msToNext(), undefined, 'no timer runs without a witness');
   const record = { node: 'far', peer: 'w', addresses: [] };
   await store.transact({ checks: [], operations: [putRecord(witnessKey('far'), record)] });
@@ -41,33 +43,27 @@ async function bench(t: Test) {
       clock.advance(1000);
       await new Promise(setImmediate);
     }
-    return readWitnessFaults(store, 2)['w'];
+    return readWitnessFaults(store, new Set(['a'])).get('w');
   };
-  return { clock, store, world, lead, faultAfter };
+  return { store, world, faultAfter };
 }
 
 t.test('witness faults: a witness that stores nothing is named, until it does again', async (t) => {
-  const { clock, store, world, lead, faultAfter } = await bench(t);
+  const { store, world, faultAfter } = await bench(t);
   const revision = store.revision();
   t.equal(await faultAfter(60), undefined, 'an idle witness has nothing to store');
   t.equal(store.revision(), revision, 'and causes no write');
   world.commit++;
   t.equal(await faultAfter(6), undefined);
-  const fault = await faultAfter(8);
-  t.match(
-    lostWitnesses('n1', [{ node: 'far', voter: true, connected: true, fault: String(fault) }]),
-    [
-      {
-        reason: 'WitnessImpaired',
-        cause: /^The witness far, which is a voter, stores no new entries/,
-      },
-    ],
-  );
-  t.same(readWitnessFaults(store, 3), {}, 'the finding is void under the next leader');
+  const fault = String(await faultAfter(8));
+  t.match(lostWitnesses('n1', [{ node: 'far', voter: true, connected: true, fault }]), [
+    {
+      reason: 'WitnessImpaired',
+      cause: /^The witness far, which is a voter, stores no new entries/,
+    },
+  ]);
   world.match++;
   t.equal(await faultAfter(3), undefined);
-  lead('lost');
-  t.equal(clock.msToNext(), undefined, 'only a leader watches');
 });
 
 t.test('witness faults: a slow witness has none', async (t) => {
@@ -78,8 +74,22 @@ t.test('witness faults: a slow witness has none', async (t) => {
   t.equal(await faultAfter(60, () => void world.match++), undefined);
 });
 
-t.test('witness faults: every replica learns that the leader has no link to it', async (t) => {
+t.test('witness faults: every replica learns of the cut link of another voter', async (t) => {
   const { world, faultAfter } = await bench(t);
-  world.connected = false;
-  t.equal(await faultAfter(14), 'has no link to the leader');
+  Object.assign(world, { leads: false, link: { connected: false } });
+  t.equal(await faultAfter(6), undefined, 'the witness may be restarting');
+  t.equal(await faultAfter(8), 'has no link to node1');
+  world.link = { connected: true, via: 'b' };
+  t.equal(await faultAfter(14), 'reaches node1 only through another node');
+  world.voters = ['b', 'c', 'w'];
+  t.equal(await faultAfter(3), undefined, 'the link of a learner does not matter');
+});
+
+t.test('witness faults: the findings of a replica end with its process', async (t) => {
+  const { store, world, faultAfter } = await bench(t);
+  world.link = { connected: false };
+  t.ok(await faultAfter(14));
+  t.equal(readWitnessFaults(store, new Set()).size, 0, 'the replica is away');
+  await putMember(store, { ...MEMBER, start: 2, incarnation: 'second' });
+  t.equal(await faultAfter(0), undefined, 'it has returned, perhaps with an older release');
 });

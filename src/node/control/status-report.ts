@@ -41,14 +41,14 @@ export function reportStatus(
   const voting = new Set([...voters, ...votersOutgoing]);
   const rotation = reportRotation(store);
   const leader = members.find(({ peer }) => peer === status.leader);
-  const faults = readWitnessFaults(store, status.term);
+  const faults = readWitnessFaults(store, connected);
   const witnesses = (members.length > 0 ? readWitnesses(store) : (cluster.witnesses ?? [])).map(
     ({ node, peer, ...place }): WitnessStatus => ({
       node,
       peer,
       voter: voting.has(peer),
       connected: connected.has(peer),
-      ...(faults[peer] !== undefined && { fault: faults[peer] }),
+      ...(faults.has(peer) && { fault: String(faults.get(peer)) }),
       addresses: witnessAddresses({ node, peer, ...place }),
       ...(mesh.peers().some((one) => one.peer === peer && one.metered) && { metered: true }),
       ...levelsOf(understood.get(peer)),
