@@ -10,6 +10,7 @@ import {
   type Answer,
   decideCorrection,
   decideTime,
+  isConfirmed,
   type Reading,
   type Say,
   TOLERANCE_MS,
@@ -79,6 +80,7 @@ export class ClockComparison {
   #hasChanged = true;
   /** Whether the agreed time was ever compared with another machine's clock. */
   #wasCompared = false;
+  #isConfirmed = false;
   #found: Problems = {};
   #reported: Problems = {};
 
@@ -174,6 +176,7 @@ export class ClockComparison {
     const isKept = this.#wasCompared && sources !== undefined;
     const decision = decideTime(own, answers, isKept ? clock.nowMs() : own.machineMs);
     this.#wasCompared ||= decision.basis !== 'alone';
+    this.#isConfirmed = isConfirmed(decision.timeMs, [own, ...answers]);
     const hasWaited = clock.monotonicMs() - this.#createdMs >= DOUBT_MS_MAX;
     const hasAnswer = answers.some((one) => one.say !== 'authority' || one.agreedMs !== undefined);
     if (sources === undefined || hasAnswer || hasWaited) clock.endDoubt();
@@ -223,6 +226,7 @@ export class ClockComparison {
       machineMs: agreedMs - clock.correctionMs(),
       ...(!clock.isInDoubt() && { agreedMs }),
       isSynchronized: isSynchronized(),
+      ...(!this.#isConfirmed && { isUnconfirmed: true }),
     };
   }
 

@@ -14,7 +14,7 @@ const UNITS = [
 
 const CAVEATS = {
   majority: '',
-  tie: ' (as many clocks show either time, so check the other machines too)',
+  tie: ' (no majority of clocks confirms that time, so check the other machines too)',
   alone: ' (no other machine answers; if the clock is right, restart Skein)',
 };
 

@@ -10,6 +10,8 @@ export type Reading = {
   readonly agreedMs?: number;
   /** Whether a time service synchronizes the machine's clock, according to the kernel. */
   readonly isSynchronized?: boolean;
+  /** Present if fewer than two clocks showed the agreed time in the last round. */
+  readonly isUnconfirmed?: true;
 };
 
 /**
@@ -25,7 +27,7 @@ export type TimeDecision = {
   readonly timeMs: number;
   /**
    * - `majority`: most clocks show this time, or the worker's home says so.
-   * - `tie`: as many clocks show another time.
+   * - `tie`: as many clocks show another time, or the worker's home has no second clock's support.
    * - `alone`: no other clock could be compared.
    */
   readonly basis: 'majority' | 'tie' | 'alone';
@@ -41,7 +43,7 @@ export const TOLERANCE_MS = 2000;
 export function decideTime(own: Reading, answers: readonly Answer[], keptMs: number): TimeDecision {
   const authority = answers.find(({ say }) => say === 'authority');
   if (authority?.agreedMs !== undefined && isClockSet(authority.agreedMs))
-    return { timeMs: authority.agreedMs, basis: 'majority' };
+    return { timeMs: authority.agreedMs, basis: authority.isUnconfirmed ? 'tie' : 'majority' };
   const voters = [own, ...answers.filter(({ say }) => say === 'vote')];
   const agreed = voters.flatMap(({ agreedMs }) => agreedMs ?? []).filter(isClockSet);
   const clocks: Reading[] = voters.filter(({ machineMs }) => isClockSet(machineMs));
@@ -62,6 +64,13 @@ export function decideTime(own: Reading, answers: readonly Answer[], keptMs: num
   if (!hasOthers) return { timeMs: isClockSet(keptMs) ? keptMs : own.machineMs, basis: 'alone' };
   const isTie = later.machineMs - earlier.machineMs > TOLERANCE_MS;
   return { timeMs: breakTie(earlier, later, agreed).machineMs, basis: isTie ? 'tie' : 'majority' };
+}
+
+/** True if at least two machines' clocks show `timeMs`. */
+export function isConfirmed(timeMs: number, readings: readonly Reading[]): boolean {
+  return (
+    readings.filter(({ machineMs }) => Math.abs(machineMs - timeMs) <= TOLERANCE_MS).length > 1
+  );
 }
 
 /**

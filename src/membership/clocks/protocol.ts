@@ -28,12 +28,15 @@ export function parseQuestion(body: unknown): ClockQuestion | undefined {
 
 /** Undefined for an answer without a valid time. */
 export function parseReading(body: unknown): Reading | undefined {
-  const { machineMs, agreedMs, isSynchronized } = isRecord(body) ? body : { machineMs: body };
+  const { machineMs, agreedMs, isSynchronized, isUnconfirmed } = isRecord(body)
+    ? body
+    : { machineMs: body };
   if (!isTime(machineMs)) return undefined;
   return {
     machineMs,
     ...(isTime(agreedMs) && { agreedMs }),
     ...(typeof isSynchronized === 'boolean' && { isSynchronized }),
+    ...(isUnconfirmed === true && { isUnconfirmed }),
   };
 }
 

@@ -160,6 +160,17 @@ t.test('clocks: untrusted workers can hold back a step, but propose no time', as
   t.same([other.errors(), other.blamed()], [all(other, 0), ['a']]);
 });
 
+t.test('clocks: a worker says so if no second clock confirms the time of its home', async (t) => {
+  const site = await Site.start({ a: 'replica', x: 'untrusted' });
+  site.boot('a', HOUR_MS);
+  await site.run(REPORTED_MS);
+  t.match(site.machine('x').problem, /check the other machines too/);
+
+  const other = await Site.start({ ...THREE, x: 'untrusted' }, { x: HOUR_MS });
+  await other.run(REPORTED_MS);
+  t.match(other.machine('x').problem, /ahead of the cluster's time; /);
+});
+
 t.test('clocks: a cluster of one machine follows its clock', async (t) => {
   const site = await Site.start({ a: 'replica' });
   t.notOk(site.process('a').clock.isInDoubt());
