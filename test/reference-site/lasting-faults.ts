@@ -17,6 +17,8 @@ type Role = (typeof ROLES)[number];
 type Fault = Pick<SiteEvent, 'needsShim'> & {
   /** Default: all. */
   readonly roles?: readonly Role[];
+  /** The roles that can do all their work despite the fault. Default: none. */
+  readonly harmlessTo?: readonly Role[];
   /** True if Skein may end on the machine. Default: it must keep running. */
   readonly mayStop?: boolean;
   /** True if a pod on a healthy replica has watches open. Default false. */
@@ -49,7 +51,11 @@ export const LASTING_EVENTS = {
   }),
   'stuck-thread': lasting({ mayStop: true, inject: (cluster, machine) => cluster.stall(machine) }),
   'wrong-mtu': lasting({ inject: (cluster, machine) => cluster.mtu(machine, WRONG_MTU) }),
-  'starved-cpu': lasting({ inject: (cluster, machine) => cluster.limitCpu(machine, CPU_PERCENT) }),
+  'starved-cpu': lasting({
+    // A witness needs less than that share of a core.
+    harmlessTo: ['witness'],
+    inject: (cluster, machine) => cluster.limitCpu(machine, CPU_PERCENT),
+  }),
   'hung-docker': lasting({
     roles: ['leader', 'follower', 'worker'],
     inject: (cluster, machine) => cluster.hangDocker(machine),
@@ -109,10 +115,12 @@ async function breakMachine(scene: Scene, fault: Fault, role: Role): Promise<Seq
   // The nodes know the image only by the name that the Bundle's roll-out has given it.
   const image = await read('deployment/till', 'spec.template.spec.containers[0].image');
   const databaseHost = await read('pod/database-0', 'spec.nodeName');
+  const isHarmless = fault.harmlessTo?.includes(role) === true;
   const reaction = new Reaction(
     { observer, terminal, api: new Api({ kubeconfig: cluster.kubeconfig, hosts, localAddress }) },
     {
       culprit,
+      isHarmless,
       image,
       healthy: SITE_MACHINES.filter((machine) => machine !== culprit),
       lostBooks: culprit === WORKER ? ['receipts'] : [],
@@ -122,7 +130,7 @@ async function breakMachine(scene: Scene, fault: Fault, role: Role): Promise<Seq
   const deafWatches = fault.hasWatches ? await openWatches(site, otherReplica(culprit)) : undefined;
   await reaction.begin(() => fault.inject(cluster, culprit, leader));
   return {
-    reaction: { culprit, hadDatabase: databaseHost === culprit, times: reaction.times },
+    reaction: { culprit, isHarmless, hadDatabase: databaseHost === culprit, times: reaction.times },
     stops: fault.mayStop ? [culprit] : [],
     endure: (forMs) => reaction.endure(forMs, deafWatches),
     end: async () => {

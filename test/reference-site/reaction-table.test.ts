@@ -5,6 +5,7 @@ t.test('site reactions: a reaction that is late or missing misses the goal', asy
   const row = (event: string, times: object) => ({
     event,
     culprit: 'node1',
+    isHarmless: false,
     hadDatabase: false,
     times,
   });

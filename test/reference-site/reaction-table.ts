@@ -5,6 +5,8 @@ import type { Times } from './observer/reaction.ts';
 export type ReactionRecord = {
   /** The machine that was broken. */
   readonly culprit: string;
+  /** True if no command had to name that machine. */
+  readonly isHarmless: boolean;
   readonly hadDatabase: boolean;
   readonly times: Readonly<Times>;
 };
@@ -17,10 +19,11 @@ const HEADER = ['Fault', 'Machine', 'Shop answers', 'New pods run', 'Named', 'Wa
 
 /** Returns a Markdown table, and below it the number of faults that have met the goal. */
 export function formatReactions(rows: readonly ReactionRow[]): string {
-  const cells = rows.map(({ event, culprit, hadDatabase, times }) => [
+  const cells = rows.map(({ event, culprit, isHarmless, hadDatabase, times }) => [
     event,
     hadDatabase ? `${culprit}, with the database` : culprit,
-    ...[times.shop, times.pods, times.named].map((ms) => formatTime(ms, 'never')),
+    ...[times.shop, times.pods].map((ms) => formatTime(ms, 'never')),
+    isHarmless ? '-' : formatTime(times.named, 'never'),
     ...[times.watches, times.returned].map((ms) => formatTime(ms, '-')),
   ]);
   const widths = HEADER.map((_, at) =>

@@ -1,7 +1,7 @@
 import t from 'tap';
 import { changedConditions, mentionsIn, misjudgementsIn, type View } from './blame.ts';
 
-const SUSPECTS = { culprit: 'node2', healthy: ['node1', 'node4', 'witness'] };
+const SUSPECTS = { culprit: 'node2', healthy: ['node1', 'node4', 'witness'], isHarmless: false };
 const problem = (name: string, cause: string, kind = 'Node') => ({
   subject: { kind, name },
   reason: 'Fault',
@@ -30,6 +30,14 @@ t.test('observer: naming the broken machine does not excuse blaming a healthy on
   t.match(judge({ faults: [...RIGHT.faults, 'FAIL   clock: 2 h off'] }), [/healthy node1: FAIL/]);
   const problems = [...RIGHT.problems, problem('node4', 'its clock is wrong')];
   t.match(judge({ problems }), [/why on node1 blames the healthy node4/]);
+});
+
+t.test('observer: a harmless fault need not be named, but is blamed on nobody else', async (t) => {
+  const view = { host: 'node1', faults: [], problems: [problem('node4', 'it is slow')] };
+  const findings = misjudgementsIn(view, { ...SUSPECTS, isHarmless: true });
+  t.strictSame(findings, [
+    'skein why on node1 blames the healthy node4: Node node4: Fault: it is slow',
+  ]);
 });
 
 t.test('observer: a machine has returned once no command names it', async (t) => {

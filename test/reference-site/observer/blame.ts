@@ -20,6 +20,8 @@ export type Suspects = {
   /** The broken machine. */
   readonly culprit: string;
   readonly healthy: readonly string[];
+  /** True if the culprit can do all its work despite the fault, so that no command must name it. */
+  readonly isHarmless: boolean;
 };
 
 export type Node = {
@@ -38,12 +40,15 @@ const SUMMARY = /^WARN\s+cluster: /;
  * Describes each command that does not name the culprit, and each statement that blames a healthy
  * machine. "node1 cannot reach node2" counts against the culprit, whichever of the two that is.
  */
-export function misjudgementsIn(view: View, { culprit, healthy }: Suspects): string[] {
+export function misjudgementsIn(view: View, suspects: Suspects): string[] {
+  const { culprit, healthy, isHarmless } = suspects;
   return Object.entries(statementsIn(view, healthy)).flatMap(([command, statements]) => {
     const others = statements.filter(({ text }) => !names(text, culprit));
     const said = statements.map(({ text }) => text).join('; ') || 'silence';
     return [
-      ...(others.length < statements.length ? [] : [`does not name ${culprit}: ${said}`]),
+      ...(isHarmless || others.length < statements.length
+        ? []
+        : [`does not name ${culprit}: ${said}`]),
       ...others
         .filter(({ about = '' }) => healthy.includes(about))
         .map(({ text, about }) => `blames the healthy ${about}: ${text}`),
