@@ -25,6 +25,7 @@ import type { ApiVerbs, ListAnswer, ObjectAnswer, Target } from '../types.ts';
 import { drained } from './drain.ts';
 import { notAcceptable } from './errors.ts';
 import type { Exchange } from './exchange.ts';
+import type { ListTicket } from './list-budget.ts';
 import {
   JSON_LIST,
   ListCache,
@@ -60,10 +61,21 @@ const YAML_ITEMS_MAX = 50;
 /** Maximum bytes that are written as YAML in one turn. */
 const YAML_BYTES_MAX = 256 * 1024;
 
+/** A streamed list gives up its flow control seats once it has waited this long for its client. */
+const SEATED_WAIT_MS = 1_000;
+
 export type AnswerComponents = {
   readonly verbs: Pick<ApiVerbs, 'bytesOf'>;
   readonly store: Pick<StoreReader, 'changedAt' | 'count'>;
   readonly clock: Clock;
+};
+
+/** The result of a list, as it is sent. */
+export type Listed = {
+  readonly answer: ListAnswer;
+  /** True for an unfiltered list of the whole path. */
+  readonly complete: boolean;
+  readonly ticket: ListTicket;
 };
 
 /** One list in one representation. */
@@ -72,7 +84,7 @@ type Listing = {
   /** Everything before the items, whose size is given. */
   readonly head: (itemsBytes: number) => Buffer;
   readonly bytesOf: (item: StoredObject) => Buffer;
-  /** Too long to be built before it is sent. */
+  /** Takes too much time or memory to be built before it is sent. */
   readonly isLong: boolean;
   /** Cache key of the body; absent: not worth caching. */
   readonly id?: string;
@@ -136,17 +148,16 @@ export class Answers {
     return sendFormatted(response, code, representation, [body], warnings);
   }
 
-  /** Sends a list; `complete` is true for an unfiltered list of the whole path. */
+  /** Sends a list: whole if it is short and its ticket allows that, and otherwise as a stream. */
   async sendList(
     exchange: Exchange,
     target: Target,
     representation: Representation,
-    answer: ListAnswer,
-    complete: boolean,
+    { answer, complete, ticket }: Listed,
   ): Promise<void> {
     const { response, warnings } = exchange;
     const { items } = answer;
-    const listing = this.#listingOf({ exchange, target, representation }, answer);
+    const listing = this.#listingOf({ exchange, target, representation }, answer, ticket);
     if (listing.isLong) return this.#stream(exchange, representation, items, listing);
     const body = this.#bodyOf(target, answer, listing, complete);
     const parts = [listing.head(body.length), body];
@@ -161,13 +172,18 @@ export class Answers {
     return tableKindOf(kind, this.#components.store);
   }
 
-  #listingOf(asked: Asked, answer: ListAnswer): Listing {
+  #listingOf(asked: Asked, answer: ListAnswer, ticket: ListTicket): Listing {
     const listing = this.#jsonListingOf(asked, answer);
     const { items } = answer;
+    const bytes = sizeOf(items);
+    const isYaml = asked.representation.format === 'yaml';
     const isLong =
-      asked.representation.format === 'yaml' &&
-      (items.length > YAML_ITEMS_MAX || sizeOf(items) > YAML_BYTES_MAX);
-    return isLong ? { ...inYaml(listing), isLong } : listing;
+      listing.isLong ||
+      bytes > WHOLE_LIST_BYTES_MAX ||
+      (isYaml && (items.length > YAML_ITEMS_MAX || bytes > YAML_BYTES_MAX)) ||
+      !ticket.mayBuild(bytes);
+    if (!isLong) return listing;
+    return { ...(isYaml ? inYaml(listing) : listing), isLong };
   }
 
   /** In JSON, from which YAML is made, or in protobuf. */
@@ -188,7 +204,7 @@ export class Answers {
       punctuation: JSON_LIST,
       head: () => listHead(target.kind.listKind, apiVersion, metadata),
       bytesOf: (item) => this.#components.verbs.bytesOf(target, item),
-      isLong: representation.format === 'json' && sizeOf(answer.items) > WHOLE_LIST_BYTES_MAX,
+      isLong: false,
       id: formOf(target),
     };
   }
@@ -231,8 +247,7 @@ export class Answers {
         message === undefined
           ? this.protobuf.metadata(item, form)
           : this.protobuf.object(target, item, message),
-      isLong:
-        answer.items.length > ENCODED_ITEMS_MAX || sizeOf(answer.items) > WHOLE_LIST_BYTES_MAX,
+      isLong: answer.items.length > ENCODED_ITEMS_MAX,
       id: `protobuf ${form.apiVersion}`,
     };
   }
@@ -259,11 +274,12 @@ export class Answers {
   }
 
   async #stream(
-    { response, warnings }: Exchange,
+    { response, warnings, signal, begun }: Exchange,
     { format }: Representation,
     items: readonly StoredObject[],
     { head, bytesOf, punctuation }: Listing,
   ): Promise<void> {
+    const { clock } = this.#components;
     // Protobuf needs the length of a list before its content.
     const length = format === 'protobuf' ? await measureItems(items, bytesOf) : 0;
     return streamList(response, head(length), items, {
@@ -271,7 +287,10 @@ export class Answers {
       punctuation,
       bytesOf,
       warnings,
-      drained: (stream) => drained(stream, this.#components.clock),
+      drained: (stream) => {
+        const timer = begun && clock.after(SEATED_WAIT_MS, begun);
+        return drained(stream, clock, { signal }).finally(() => timer?.cancel());
+      },
     });
   }
 

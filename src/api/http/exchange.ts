@@ -37,7 +37,7 @@ export type Exchange = {
   readonly underFlowControl: () => void;
   /**
    * Releases the request's flow control seats early. A watch calls it once it has started, and so
-   * do the long-running requests below /skein/v1.
+   * do the long-running requests below /skein/v1. A list calls it when its client is slow to read.
    */
   readonly begun?: () => void;
 };

@@ -4,10 +4,11 @@
  * changes: the head, with its revision, is written anew, the megabytes behind it are not.
  */
 
+import { scaledToMemory } from '../../lib/usable-memory.ts';
 import type { Revision, StoredObject } from '../../store/types.ts';
 import type { ListAnswer } from '../types.ts';
 
-/** Memory limit for cached lists together. */
+/** Memory limit for cached lists together, on a machine with ample memory. */
 const CACHE_BYTES_MAX = 64 * 1024 * 1024;
 /** Larger lists are streamed (list-stream.ts), and not cached. */
 export const WHOLE_LIST_BYTES_MAX = 8 * 1024 * 1024;
@@ -23,6 +24,7 @@ type Entry = { readonly changedAt: Revision | 0; readonly body: Buffer };
 /** Cache of the items of whole lists. */
 export class ListCache {
   readonly #entries = new Map<string, Entry>();
+  readonly #bytesMax = scaledToMemory(CACHE_BYTES_MAX);
   #bytes = 0;
 
   /** The body for `id` if nothing changed since it was cached. */
@@ -41,7 +43,7 @@ export class ListCache {
     this.#entries.set(id, { changedAt, body });
     this.#bytes += body.length;
     for (const oldest of this.#entries.keys()) {
-      if (this.#bytes <= CACHE_BYTES_MAX) break;
+      if (this.#bytes <= this.#bytesMax) break;
       this.#drop(oldest);
     }
   }

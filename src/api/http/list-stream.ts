@@ -11,10 +11,7 @@ import { TimeBudget } from '../../lib/event-loop/time-budget.ts';
 import type { StoredObject } from '../../store/types.ts';
 import { compressInto } from './gzip.ts';
 import { JSON_LIST, type Punctuation } from './list-bytes.ts';
-import { addWarnings, commonHeaders, GZIP_HEADERS } from './respond.ts';
-
-/** Size of a chunk. */
-const PIECE_BYTES = 256 * 1024;
+import { addWarnings, commonHeaders, GZIP_HEADERS, PIECE_BYTES } from './respond.ts';
 
 export type StreamOptions = {
   /** Default application/json. */

@@ -4,6 +4,7 @@
  */
 
 import { parseJson } from '../../lib/exact-json.ts';
+import { scaledToMemory } from '../../lib/usable-memory.ts';
 import type { KubeObject } from '../../resources/types.ts';
 import type { StoredObject } from '../../store/types.ts';
 import { apiVersionOf } from '../objects/encode.ts';
@@ -15,7 +16,7 @@ import type { ApiVerbs, Target } from '../types.ts';
 import { FrameCache } from './frame-cache.ts';
 import type { Representation } from './negotiate.ts';
 
-/** Memory limit for encoded objects: some twenty thousand pods. */
+/** Memory limit for encoded objects on a machine with ample memory: some twenty thousand pods. */
 const CACHE_BYTES_MAX = 32 * 1024 * 1024;
 
 const METADATA = 'k8s.io.apimachinery.pkg.apis.meta.v1.PartialObjectMetadata';
@@ -39,7 +40,7 @@ export function messageOf({ kind, served }: Pick<Target, 'kind' | 'served'>): st
  */
 export class ProtobufObjects {
   readonly #verbs: Pick<ApiVerbs, 'bytesOf'>;
-  readonly #items = new FrameCache(CACHE_BYTES_MAX);
+  readonly #items = new FrameCache(scaledToMemory(CACHE_BYTES_MAX));
 
   constructor(verbs: Pick<ApiVerbs, 'bytesOf'>) {
     this.#verbs = verbs;

@@ -17,6 +17,13 @@ import { writeYamlInWorker } from './yaml-thread.ts';
 const WARNINGS_MAX = 50;
 const WARNING_CHARS_MAX = 1024;
 
+/**
+ * The most bytes that are written to a connection at once. TLS encrypts a write as a whole, into a
+ * buffer that the connection keeps until it closes. So a body that is written at once would stay in
+ * memory once for each client that has asked for it, even if all of them share the body itself.
+ */
+export const PIECE_BYTES = 64 * 1024;
+
 const NO_CACHE = 'no-cache, private';
 
 /** Headers of a compressed body. */
@@ -81,8 +88,13 @@ function write(
   parts: readonly Buffer[],
 ): void {
   if (response.headersSent || response.destroyed) return;
-  headers.push('Content-Length', String(lengthOf(parts)));
+  const length = lengthOf(parts);
+  headers.push('Content-Length', String(length));
   writeHead(response, code, headers);
+  if (length > PIECE_BYTES) {
+    writePieces(response, piecesOf(parts));
+    return;
+  }
   const [only] = parts;
   if (parts.length === 1) {
     response.end(only);
@@ -91,6 +103,24 @@ function write(
   response.cork();
   for (const part of parts) response.write(part);
   response.end();
+}
+
+/** Writes the pieces as fast as the client reads them, and ends the response. */
+function writePieces(response: ServerResponse, pieces: Iterator<Buffer>): void {
+  response.cork();
+  for (let next = pieces.next(); !next.done; next = pieces.next()) {
+    if (response.write(next.value)) continue;
+    response.once('drain', () => writePieces(response, pieces));
+    response.uncork();
+    return;
+  }
+  response.end();
+}
+
+function* piecesOf(parts: readonly Buffer[]): Generator<Buffer> {
+  for (const part of parts) {
+    for (let at = 0; at < part.length; at += PIECE_BYTES) yield part.subarray(at, at + PIECE_BYTES);
+  }
 }
 
 /**

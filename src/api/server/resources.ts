@@ -14,6 +14,7 @@ import { decodePatch } from '../http/decode-patch.ts';
 import { wrongMethod } from '../http/errors.ts';
 import { contextOf, type Exchange } from '../http/exchange.ts';
 import { FrameCache } from '../http/frame-cache.ts';
+import { ListBudget } from '../http/list-budget.ts';
 import { bodyFormatOf, negotiate, patchTypeOf, type Representation } from '../http/negotiate.ts';
 import type { ResourcePath } from '../http/path.ts';
 import { messageOf } from '../http/protobuf-objects.ts';
@@ -21,6 +22,7 @@ import { deleteOptions, getOptions, listOptions, watchOptions } from '../http/qu
 import { SendBacklog } from '../http/send-backlog.ts';
 import { streamWatch } from '../http/watch-stream.ts';
 import { dryRunOfDelete, type WriteOptions, writeOptions } from '../http/write-options.ts';
+import { prefixFor } from '../objects/keys.ts';
 import { badRequest } from '../status.ts';
 import { includeObjectOf } from '../table/table.ts';
 import type { ApiVerbs, Patch, RequestContext, Target, WatchHandle } from '../types.ts';
@@ -81,8 +83,13 @@ export class ResourceEndpoints {
   readonly #frames = new FrameCache();
   readonly #backlog: SendBacklog;
   readonly #watches = new Set<WatchHandle>();
+  readonly #store: ResourceComponents['store'];
+  readonly #lists: ListBudget;
 
-  constructor(components: ResourceComponents) {
+  /** @param listBytesMax the memory of concurrent lists. Default: see `ListBudget`. */
+  constructor(components: ResourceComponents, listBytesMax?: number) {
+    this.#store = components.store;
+    this.#lists = new ListBudget(components.clock, listBytesMax);
     this.#verbs = components.verbs;
     this.#answers = new Answers(components);
     this.#clock = components.clock;
@@ -133,6 +140,11 @@ export class ResourceEndpoints {
 
   async #list(exchange: Exchange, target: Target, representation: Representation) {
     const options = listOptions(exchange.query);
+    const { limit = 0 } = options;
+    const stored = this.#store.count(prefixFor(target));
+    const entered = this.#lists.enter(exchange, limit > 0 ? Math.min(limit, stored) : stored);
+    if (entered instanceof Promise) exchange.waits?.exclude(entered);
+    const ticket = entered instanceof Promise ? await entered : entered;
     const answer = await this.#verbs.list(contextOf(exchange), target, options);
     const complete =
       options.labelSelector === undefined &&
@@ -140,7 +152,7 @@ export class ResourceEndpoints {
       options.continueToken === undefined &&
       options.resourceVersionMatch !== 'Exact' &&
       answer.continueToken === undefined;
-    return this.#answers.sendList(exchange, target, representation, answer, complete);
+    return this.#answers.sendList(exchange, target, representation, { answer, complete, ticket });
   }
 
   async #watch(exchange: Exchange, target: Target, representation: Representation) {
@@ -194,7 +206,9 @@ export class ResourceEndpoints {
     }
     const selection = listOptions(query);
     const answer = await this.#verbs.deleteCollection(context, target, options, selection);
-    return this.#answers.sendList(exchange, target, representation, answer, false);
+    // The objects are deleted already, so the answer must not be refused: it enters without any.
+    const listed = { answer, complete: false, ticket: await this.#lists.enter(exchange, 0) };
+    return this.#answers.sendList(exchange, target, representation, listed);
   }
 }
 

@@ -182,10 +182,11 @@ export class Router {
     const entered = flows.enterResource(exchange, attributes, kind);
     const pass = entered instanceof Promise ? await entered : entered;
     try {
-      if (verb !== 'watch') return await this.#resource(exchange, path, { attributes, decision });
-      const watching = { ...exchange, begun: () => pass.leave() };
+      const leavesEarly = verb === 'watch' || verb === 'list';
+      const seated = leavesEarly ? { ...exchange, begun: () => pass.leave() } : exchange;
+      if (verb !== 'watch') return await this.#resource(seated, path, { attributes, decision });
       return await flows.watching(kind, attributes.namespace, () =>
-        this.#resource(watching, path, { attributes, decision }),
+        this.#resource(seated, path, { attributes, decision }),
       );
     } finally {
       pass.leave();

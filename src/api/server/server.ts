@@ -83,6 +83,8 @@ export type ApiServerOptions = ListenerOptions & {
   readonly requestsMax?: number;
   /** Maximum of watches and streams. Default 20 000. */
   readonly longRequestsMax?: number;
+  /** The memory of concurrent lists. Default 128 MiB, and less on a machine with under 4 GiB. */
+  readonly listBytesMax?: number;
 };
 
 /** Its `shed` also ends the watches. Sessions such as `exec` and `logs` stay. */
@@ -103,7 +105,7 @@ export function createApiServer(
   options: ApiServerOptions,
 ): ApiServer {
   const flowControl = new FlowControl(components, { seats: options.seats ?? SEATS });
-  const resources = new ResourceEndpoints(components);
+  const resources = new ResourceEndpoints(components, options.listBytesMax);
   const handler = createHandler(components, options, { flowControl, resources });
   const listener = createListener(components, handler, options);
   return {
