@@ -36,10 +36,15 @@ export type MemberRecord = {
    */
   readonly start?: number;
   readonly incarnation?: string;
+  /**
+   * The memory that the node's process may use, which limits the store. Release 0.5.0 omits and
+   * ignores this field.
+   */
+  readonly memoryMib?: number;
 };
 
 /** The cluster's record of a witness; `node` is its name. */
-export type WitnessRecord = Omit<MemberRecord, 'api' | 'nodeAddresses'> & {
+export type WitnessRecord = Omit<MemberRecord, 'api' | 'nodeAddresses' | 'memoryMib'> & {
   /** The multiaddr that `skein witness add` was given. The witness itself may not know it. */
   readonly invitedAt?: string;
 };

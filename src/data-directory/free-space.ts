@@ -83,8 +83,8 @@ export class FreeSpace implements WriteGate {
     return `the disk of ${directory} has ${freeMib} MiB left, and ${reserveMib} are kept in reserve (setting diskReserveMib); free some room: until then this node accepts only deletions and updates that do not grow`;
   }
 
-  refuse({ bytes, essential }: Growth): SkeinError | undefined {
-    if (bytes <= 0 || essential) return undefined;
+  refuse({ bytes, need }: Pick<Growth, 'bytes' | 'need'>): SkeinError | undefined {
+    if (bytes <= 0 || need !== 'ordinary') return undefined;
     const problem = this.problem();
     return problem === undefined
       ? undefined

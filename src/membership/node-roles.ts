@@ -6,6 +6,7 @@ import { checkUnchanged } from '../store/keys.ts';
 import type { Store } from '../store/types.ts';
 import { recordJoin } from './joining/join-tokens.ts';
 import { MEMBERS_PREFIX, memberKey, memberOfNode, putMember, readMembers } from './members.ts';
+import { canHoldStore } from './replica-memory.ts';
 import { WORKERS_PREFIX, type WorkerRecord, workerKey, workerOfNode } from './worker-records.ts';
 
 export function nodeRoles(store: Store): NodeRoles {
@@ -16,6 +17,7 @@ export function nodeRoles(store: Store): NodeRoles {
       return memberOfNode(store, node) && 'replica';
     },
     isMetered: (node) => workerOfNode(store, node)?.metered === true,
+    canHoldStore: (node) => canHoldStore(store, workerOfNode(store, node) ?? { node }),
     replicas: () => readMembers(store).map(({ node }) => node),
     follow(listener) {
       const watches = [MEMBERS_PREFIX, WORKERS_PREFIX].map((prefix) =>

@@ -107,8 +107,8 @@ export class VotersFreeSpace implements WriteGate {
     return `the cluster cannot go on without nodes whose disks are nearly full: ${disks.join(', ')} (setting diskReserveMib); free some room there: until then only deletions and updates that do not grow are accepted`;
   }
 
-  refuse({ bytes, essential }: Growth): SkeinError | undefined {
-    if (bytes <= 0 || essential) return undefined;
+  refuse({ bytes, need }: Pick<Growth, 'bytes' | 'need'>): SkeinError | undefined {
+    if (bytes <= 0 || need !== 'ordinary') return undefined;
     const problem = this.problem();
     if (problem === undefined) return undefined;
     return new SkeinError('store-full', problem, { retryable: true });

@@ -14,6 +14,7 @@ import type { Clock } from '../lib/clock.ts';
 import type { Logger } from '../lib/logger.ts';
 import type { Registry } from '../lib/metrics.ts';
 import type { Random } from '../lib/random.ts';
+import { usableMemoryMib } from '../lib/usable-memory.ts';
 import { RefusedPeers } from '../membership/integrity/refused-peers.ts';
 import {
   type BootstrapOptions,
@@ -23,6 +24,7 @@ import {
 import { refusedError } from '../membership/joining/own-identity.ts';
 import { Supersession } from '../membership/joining/superseded.ts';
 import { admitMembers } from '../membership/members.ts';
+import { smallestReplicaOf } from '../membership/replica-memory.ts';
 import { guardedRanges, SiteOverlaps } from '../membership/site-overlaps.ts';
 import { VotersFreeSpace } from '../membership/voters-free-space.ts';
 import { readExchangeKey } from '../mesh/identity-keys.ts';
@@ -175,7 +177,13 @@ async function openStore(
   config: BootstrapOptions['config'],
   { mesh, consensus, state, directory }: Replica,
 ): Promise<Pick<ClusterCore, 'store' | 'quota' | 'freeSpace' | 'votersFreeSpace'>> {
-  const quota = new SpaceQuota(state, { quotaBytes: config.storeQuotaMib * 1024 ** 2 });
+  const own = { node: config.nodeName, memoryBytes: usableMemoryMib() * 1024 ** 2 };
+  const quota = new SpaceQuota(state, {
+    quotaBytes: config.storeQuotaMib && config.storeQuotaMib * 1024 ** 2,
+    smallestReplica: smallestReplicaOf(state, own),
+  });
+  const settingProblem = quota.settingProblem();
+  if (settingProblem !== undefined) log.warn({}, settingProblem);
   const freeSpace = new FreeSpace(
     { clock, log, store: state },
     {

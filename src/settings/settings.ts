@@ -7,6 +7,7 @@ import { hostname } from 'node:os';
 import { ADMISSION_PLUGINS } from '../api/admission/plugin-names.ts';
 import type { LogLevel } from '../lib/logger.ts';
 import { didYouMean } from '../lib/near-miss.ts';
+import { scaledToMemory } from '../lib/usable-memory.ts';
 import { ACCESS_SETTINGS } from './access-settings.ts';
 import { AUDIT_SETTINGS } from './audit-settings.ts';
 import { cidrList } from './cluster-cidrs.ts';
@@ -262,14 +263,17 @@ export const SETTINGS = {
   },
   historyMib: {
     describe: 'maximum memory for past changes, in MiB; the oldest are dropped first',
-    ...byDefault(64),
+    shownDefault: '64; with under 4 GiB of memory, a 64th of it',
+    fallback: () => scaledToMemory(64),
     read: whole(1, 4096),
   },
+  /** Undefined: the quota follows the memory of the smallest replica. */
   storeQuotaMib: {
     describe:
       'maximum size of all objects of the cluster, in MiB; above it new objects are refused until some are deleted. Set the same value on every node',
-    ...byDefault(2048),
-    read: whole(16, 65_536),
+    shownDefault: 'what the replica with the least memory can hold, at most 2048',
+    fallback: () => undefined,
+    read: (value) => (value === undefined ? undefined : whole(16, 65_536)(value)),
   },
   diskReserveMib: {
     describe:

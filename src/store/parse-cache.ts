@@ -5,6 +5,8 @@
  * chance: an object used since the last check stays for another round.
  */
 
+import { scaledToMemory } from '../lib/usable-memory.ts';
+
 /** The interface of a version to the cache. */
 export interface Parsed {
   /** Length of the text. */
@@ -15,7 +17,7 @@ export interface Parsed {
   forget(): void;
 }
 
-/** Total text of the objects that are kept parsed: some 50 MiB of heap at worst. */
+/** Total text of the objects that are kept parsed, with ample memory: up to 50 MiB of heap. */
 const PARSED_TEXT_BYTES_MAX = 16 * 1024 * 1024;
 
 /** Versions that hold a parsed form, oldest first. */
@@ -25,8 +27,8 @@ export class ParseCache {
   #head = 0;
   #bytes = 0;
 
-  /** @param bytesMax default 16 MiB of text. */
-  constructor(bytesMax = PARSED_TEXT_BYTES_MAX) {
+  /** @param bytesMax default 16 MiB of text, and less on a machine with under 4 GiB. */
+  constructor(bytesMax = scaledToMemory(PARSED_TEXT_BYTES_MAX)) {
     this.#bytesMax = bytesMax;
   }
 

@@ -13,9 +13,17 @@ import { SkeinError } from '../lib/errors.ts';
 import { InFlightMap } from '../lib/in-flight-map.ts';
 import { entropyRandom, type Random } from '../lib/random.ts';
 import { type CommandResult, encodeCommand, transactionFault } from './commands.ts';
+import { type Amount, addAmounts } from './footprint.ts';
 import { SESSION_RESULTS_MAX } from './sessions.ts';
 import type { StoreState } from './state.ts';
-import type { Revision, Store, Transaction, TransactionResult, TransactOptions } from './types.ts';
+import type {
+  Need,
+  Revision,
+  Store,
+  Transaction,
+  TransactionResult,
+  TransactOptions,
+} from './types.ts';
 import { waitForLocal } from './waiting.ts';
 import { growthOf, type WriteGate } from './write-gate.ts';
 
@@ -50,6 +58,8 @@ const LEADER_WAIT_MS = 4_000;
 /** How often a command from a lagging replica is encoded again. */
 const REMAKES_MAX = 3;
 
+const NOTHING: Amount = { bytes: 0, objects: 0, pods: 0 };
+
 type CommandBody =
   | { readonly kind: 'transaction'; readonly transaction: Parameters<Store['transact']>[0] }
   | { readonly kind: 'claim'; readonly name: string; readonly term: number };
@@ -61,6 +71,8 @@ export function createReplicatedStore(
 ): Store {
   const { state, consensus, clock = systemClock } = components;
   const writer = new Writer(components, options);
+  /** The growth by this node's writes in flight. Without it, a burst would pass the gates whole. */
+  let pending = NOTHING;
   const waitForRevision: Store['waitForRevision'] = (revision, wait) =>
     waitForLocal({ state, consensus, clock }, revision, wait);
   return {
@@ -82,14 +94,19 @@ export function createReplicatedStore(
       const fault = transactionFault(transaction);
       if (fault !== undefined)
         throw new SkeinError('proposal-dropped', `bad transaction: ${fault}`);
-      requireRoom(transaction);
-      const { result, remainingMs } = await writer.write(
-        { kind: 'transaction', transaction },
-        transactOptions,
-      );
-      if (result.kind === 'claimed') throw unexpected(result);
-      if (result.kind === 'committed') await waitUntilReadable(result.revision, remainingMs);
-      return result;
+      const growth = requireRoom(transaction, transactOptions?.need);
+      pending = addAmounts(pending, growth);
+      try {
+        const { result, remainingMs } = await writer.write(
+          { kind: 'transaction', transaction },
+          transactOptions,
+        );
+        if (result.kind === 'claimed') throw unexpected(result);
+        if (result.kind === 'committed') await waitUntilReadable(result.revision, remainingMs);
+        return result;
+      } finally {
+        pending = addAmounts(pending, growth, -1);
+      }
     },
     async claimFence(name, term) {
       const { result, remainingMs } = await writer.write({ kind: 'claim', name, term });
@@ -102,14 +119,16 @@ export function createReplicatedStore(
     },
   };
 
-  function requireRoom(transaction: Transaction): void {
+  /** Throws the refusal of a gate. Returns the room that the transaction takes. */
+  function requireRoom(transaction: Transaction, need: Need | undefined): Amount {
     const { gates = [] } = components;
-    if (gates.length === 0) return;
-    const growth = growthOf(transaction, (key) => state.get(key));
+    if (gates.length === 0) return NOTHING;
+    const growth = growthOf(transaction, (key) => state.get(key), need);
     for (const gate of gates) {
-      const refusal = gate.refuse(growth);
+      const refusal = gate.refuse(growth, pending);
       if (refusal !== undefined) throw refusal;
     }
+    return growth.bytes > 0 ? growth : NOTHING;
   }
 
   /**

@@ -116,7 +116,7 @@ export type StoreView = {
 export type StoreUsage = {
   readonly objects: number;
   /**
-   * Text and keys of all objects, which the quota limits. Equal on every member at the same
+   * Text and keys of all objects, which the setting storeQuotaMib limits. Equal on every member at the same
    * revision.
    */
   readonly bytes: number;
@@ -212,4 +212,19 @@ export interface Store extends StoreReader {
   claimFence(name: string, term: number): Promise<void>;
 }
 
-export type TransactOptions = { readonly deadlineMs?: number; readonly signal?: AbortSignal };
+/**
+ * How much the cluster needs a write, which decides whether a full store accepts it.
+ *
+ * - `ordinary`: refused beyond the quota.
+ * - `upkeep`: a small update. It may use a small reserve.
+ * - `recovery`: a step in replacing a lost pod, or in a deletion. It may use a larger reserve.
+ * - `vital`: never refused, because such writes cannot grow the store without bound.
+ */
+export type Need = 'ordinary' | 'upkeep' | 'recovery' | 'vital';
+
+export type TransactOptions = {
+  readonly deadlineMs?: number;
+  readonly signal?: AbortSignal;
+  /** Default: the keys and the size of the write decide (`write-gate.ts`). */
+  readonly need?: Need | undefined;
+};

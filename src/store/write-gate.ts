@@ -1,56 +1,69 @@
 /**
  * Checks for free space before a write. A gate is called before a transaction is proposed, on the
  * proposing node, for that node's replica: it is not part of apply, so members with different
- * settings still have equal states. Concurrent writes may exceed the limit by their own size.
- *
- * Writes that keep a full cluster manageable must still succeed: deletions, updates that do not
- * grow, the small steps of a deletion (a timestamp, a removed finalizer), node status and leases,
- * and internal records.
+ * settings still have equal states. Writes through other nodes may exceed a limit by their size.
  */
 
 import type { SkeinError } from '../lib/errors.ts';
+import { type Amount, PODS_PREFIX } from './footprint.ts';
 import { INTERNAL_PREFIX } from './keys.ts';
-import type { Key, StoredObject, Transaction } from './types.ts';
+import type { Key, Need, StoredObject, Transaction } from './types.ts';
 
-/** The growth of the state by a transaction. */
-export type Growth = {
-  /** Bytes by which the state would grow; negative if it shrinks. */
-  readonly bytes: number;
-  /** The cluster needs the write to stay manageable: it may use the reserve. */
-  readonly essential: boolean;
-};
+/** The growth of the state by a transaction; negative if the state shrinks. */
+export type Growth = Amount & { readonly need: Need };
 
 export interface WriteGate {
-  /** Returns why there is no room, or undefined. */
-  refuse(growth: Growth): SkeinError | undefined;
+  /**
+   * Returns why there is no room, or undefined. `pending` is the growth by the writes of this node
+   * that have passed the gates and are not applied yet.
+   */
+  refuse(growth: Growth, pending: Amount): SkeinError | undefined;
 }
 
-/** Most bytes by which an essential write may grow the state. */
-const ESSENTIAL_BYTES_MAX = 64 * 1024;
-/**
- * An update that grows by no more than this is a step of an object's lifecycle, such as its
- * deletion.
- */
+/** A write that grows the state by more than this is ordinary, whoever needs it. */
+const NEEDED_BYTES_MAX = 64 * 1024;
+/** An update that grows by no more than this is a step of an object's life, such as a new label. */
 const SMALL_UPDATE_BYTES = 4 * 1024;
-const ESSENTIAL_PREFIXES = [INTERNAL_PREFIX, '/core/nodes/', '/coordination.k8s.io/leases/'];
+const LEASES_PREFIX = '/coordination.k8s.io/leases/';
+/** These objects grow with the number of nodes, and not with what users deploy. */
+const VITAL_PREFIXES = [INTERNAL_PREFIX, '/core/nodes/', `${LEASES_PREFIX}kube-node-lease/`];
 
-/** Returns how much `transaction` would grow the state. `get` reads the current objects. */
+/**
+ * Returns how much `transaction` would grow the state. `get` reads the current objects. `stated` is
+ * the need according to the writer; without one, the keys and the size decide.
+ */
 export function growthOf(
   transaction: Transaction,
   get: (key: Key) => StoredObject | undefined,
+  stated?: Need,
 ): Growth {
   let bytes = 0;
+  let objects = 0;
+  let pods = 0;
   let creates = false;
-  let essential = true;
+  let isVital = true;
+  let isLease = true;
   for (const operation of transaction.operations) {
     const { key } = operation;
     const present = get(key);
+    const added = Number(operation.op === 'put') - Number(present !== undefined);
+    objects += added;
+    if (key.startsWith(PODS_PREFIX)) pods += added;
     if (present !== undefined) bytes -= key.length + present.bytes.length;
     if (operation.op === 'delete') continue;
     bytes += key.length + operation.value.length;
     creates ||= present === undefined;
-    essential &&= ESSENTIAL_PREFIXES.some((prefix) => key.startsWith(prefix));
+    isVital &&= VITAL_PREFIXES.some((prefix) => key.startsWith(prefix));
+    isLease &&= key.startsWith(LEASES_PREFIX);
   }
-  const small = !creates && bytes <= SMALL_UPDATE_BYTES;
-  return { bytes, essential: small || (essential && bytes <= ESSENTIAL_BYTES_MAX) };
+  const needOf = (): Need => {
+    if (bytes > NEEDED_BYTES_MAX) return 'ordinary';
+    if (isVital) return 'vital';
+    if (stated !== undefined) return stated;
+    const isSmallUpdate = !creates && bytes <= SMALL_UPDATE_BYTES;
+    // An operator whose pod was lost continues only once its new pod has taken over the lease.
+    if (isLease) return isSmallUpdate ? 'recovery' : 'upkeep';
+    return isSmallUpdate ? 'upkeep' : 'ordinary';
+  };
+  return { bytes, objects, pods, need: needOf() };
 }

@@ -8,7 +8,7 @@ import { VirtualClock } from '../support/virtual-clock.ts';
 
 const MIB = 1024 ** 2;
 const settle = () => new Promise<void>((resolve) => setImmediate(resolve));
-const GROWTH = { bytes: 5_000, essential: false };
+const GROWTH = { bytes: 5_000, need: 'ordinary' as const };
 
 t.test(
   'free space: refuses writes that grow the state below the reserve, and only then',
@@ -31,8 +31,8 @@ t.test(
       message:
         /disk of \/data has 100 MiB left, and 128 are kept in reserve \(setting diskReserveMib\)/,
     });
-    t.equal(room.refuse({ bytes: -5, essential: false }), undefined, 'what shrinks may pass');
-    t.equal(room.refuse({ bytes: 500, essential: true }), undefined, 'and leases');
+    t.equal(room.refuse({ bytes: -5, need: 'ordinary' }), undefined, 'what shrinks may pass');
+    t.equal(room.refuse({ bytes: 500, need: 'upkeep' }), undefined, 'and leases');
     t.equal(told, 1);
     for (let n = 0; n < 31; n++) {
       clock.advance(2_000);

@@ -7,7 +7,7 @@ import type { PeerEvent, RequestHandler } from '../../src/mesh/types.ts';
 import { createLocalStore } from '../support/local-store.ts';
 
 const SHORT = { freeMib: 40, reserveMib: 128 };
-const GROWTH = { bytes: 5_000, essential: false };
+const GROWTH = { bytes: 5_000, need: 'ordinary' as const };
 
 /**
  * `short('aBc-')`: a letter per voter; capitals have no free space, those after the dash are away.
@@ -95,8 +95,8 @@ t.test(
       message:
         /node-b has 40 MiB left of 128 in reserve, node-c has 7 MiB left of 64 in reserve .*free some room there/,
     });
-    t.equal(a.room.refuse({ bytes: -5, essential: false }), undefined, 'what shrinks may pass');
-    t.equal(a.room.refuse({ bytes: 500, essential: true }), undefined, 'and what is essential');
+    t.equal(a.room.refuse({ bytes: -5, need: 'ordinary' }), undefined, 'what shrinks may pass');
+    t.equal(a.room.refuse({ bytes: 500, need: 'upkeep' }), undefined, 'and small updates');
     b.disk.shortage = undefined;
     gossip();
     t.equal(a.room.refuse(GROWTH), undefined, 'it recovers by itself');

@@ -27,6 +27,8 @@ export type NodeRoles = {
   roleOf(node: string): NodeRole | undefined;
   /** True for a worker that pays for its traffic: it should not receive the whole store. */
   isMetered(node: string): boolean;
+  /** False for a worker with too little memory for the store as it is now. */
+  canHoldStore(node: string): boolean;
   replicas(): readonly string[];
   /** Calls `listener` with each node whose record changes. Returns a function that unsubscribes. */
   follow(listener: (node: string) => void): () => void;
@@ -116,6 +118,7 @@ class Promoter {
       .informer('Node')
       .list()
       .filter(({ metadata: { name } }) => roles.roleOf(name) === 'worker' && !roles.isMetered(name))
+      .filter(({ metadata: { name } }) => roles.canHoldStore(name))
       .map((node) => factsOf(node.metadata.name, 'worker', node, 0));
     const decision = decidePromotion([...replicas, ...workers], this.#options);
     if (decision.kind === 'wait') return { kind: 'again', afterMs: decision.forMs };

@@ -8,7 +8,7 @@ import type { KeyedMutex } from '../../lib/keyed-mutex.ts';
 import type { Logger } from '../../lib/logger.ts';
 import type { Registry } from '../../lib/metrics.ts';
 import type { Random } from '../../lib/random.ts';
-import type { ResourceKind } from '../../resources/types.ts';
+import type { KubeObject, ResourceKind } from '../../resources/types.ts';
 import type { Store } from '../../store/types.ts';
 import type { Permissions } from '../auth/authorization-modes.ts';
 import type { RequestContext, Target, TokenIssuer } from '../types.ts';
@@ -23,6 +23,8 @@ export type VerbsComponents = {
   /** Absent: calls of webhooks are not measured. */
   readonly metrics?: Registry;
   readonly isUnreachable?: EndpointComponents['isUnreachable'];
+  /** Absent: a full store refuses a pod that replaces a lost one, like any other pod. */
+  readonly lostPods?: { isReplacement(pod: KubeObject): boolean };
   /** Absent: evictions are not recorded. */
   readonly journal?: Pick<Journal, 'record'>;
   /** Absent: serviceaccounts/token returns an error. */

@@ -20,6 +20,7 @@ import { currentObject } from '../objects/versions.ts';
 import { ApiError, notFound, subjectOf } from '../status.ts';
 import { catchUp, commit, committedVersion } from './commit.ts';
 import { tooManyRaces } from './create.ts';
+import { needOfChange } from './write-need.ts';
 
 /** Maximum of lost races for a change without a precondition of its own. */
 const RACES_MAX = 64;
@@ -175,10 +176,14 @@ async function write(request: VerbRequest, { key, stored, plan }: Attempt): Prom
     return { kind: 'changed', item: unstored(key, encoded, stored), removed: removes };
   }
   const own: Operation = removes ? { op: 'delete', key } : { op: 'put', key, ...encoded };
-  const result = await commit(request, {
-    checks: [{ key, is: 'at', revision: stored.revision }, ...checks],
-    operations: [own, ...operations],
-  });
+  const result = await commit(
+    request,
+    {
+      checks: [{ key, is: 'at', revision: stored.revision }, ...checks],
+      operations: [own, ...operations],
+    },
+    needOfChange(request, old, object),
+  );
   if (result.kind === 'conflict') return { kind: 'lost', found: result.found };
   const put = { key, encoded, revision: result.revision };
   const item = committedVersion(verbs, put, stored.createRevision);

@@ -4,6 +4,7 @@
 
 import type {
   Check,
+  Need,
   Operation,
   Revision,
   StoredObject,
@@ -26,7 +27,11 @@ export type Committed = Exclude<TransactionResult, { readonly kind: 'fenced' }>;
 /**
  * Commits a write. Rejects if the fence is stale, an object too large, or the store unavailable.
  */
-export async function commit({ verbs, context }: VerbRequest, write: Write): Promise<Committed> {
+export async function commit(
+  { verbs, context }: VerbRequest,
+  write: Write,
+  need: Need | undefined,
+): Promise<Committed> {
   const { fence, signal } = context;
   const deadlineMs = verbs.settings.writeDeadlineMs;
   for (const operation of write.operations) {
@@ -35,7 +40,7 @@ export async function commit({ verbs, context }: VerbRequest, write: Write): Pro
   }
   const result = await verbs.store.transact(
     fence === undefined ? write : { ...write, fence },
-    signal === undefined ? { deadlineMs } : { deadlineMs, signal },
+    signal === undefined ? { deadlineMs, need } : { deadlineMs, need, signal },
   );
   if (result.kind === 'fenced') {
     throw fenced(fence?.name ?? '', fence?.term ?? 0, result.newestTerm);

@@ -7,7 +7,7 @@
 import { randomUUID } from 'node:crypto';
 import { runYielding, TimeBudget } from '../../lib/event-loop/time-budget.ts';
 import type { KubeObject } from '../../resources/types.ts';
-import type { Check, Key, Operation, StoredObject } from '../../store/types.ts';
+import type { Check, Key, Need, Operation, StoredObject } from '../../store/types.ts';
 import { runMutatingPlugins, runValidatingPlugins } from '../admission/chain.ts';
 import type { AdmissionRequest, VerbRequest } from '../admission/types.ts';
 import type { Entry } from '../apply/managers.ts';
@@ -23,6 +23,7 @@ import { alreadyExists, badRequest, failure, subjectOf } from '../status.ts';
 import type { ObjectAnswer, Target } from '../types.ts';
 import { catchUp, commit, committedVersion } from './commit.ts';
 import { validateNew } from './validate.ts';
+import { needOfCreation } from './write-need.ts';
 
 /** Maximum of lost races over admission's conditions for one create. */
 const ADMISSION_RACES_MAX = 16;
@@ -37,6 +38,7 @@ type Draft = {
   readonly encoded: Encoded;
   readonly checks: readonly Check[];
   readonly operations: readonly Operation[];
+  readonly need: Need | undefined;
 };
 
 /** Creates an object of the target's kind from a body in the target's version. */
@@ -109,14 +111,18 @@ async function insert(
   draft: Draft,
 ): Promise<StoredObject | 'taken' | 'raced'> {
   const { verbs, context } = request;
-  const { key, encoded, checks, operations } = draft;
+  const { key, encoded, checks, operations, need } = draft;
   if (context.dryRun === true) {
     return verbs.store.get(key) === undefined ? unstored(key, encoded, undefined) : 'taken';
   }
-  const result = await commit(request, {
-    checks: [{ key, is: 'absent' }, ...checks],
-    operations: [{ op: 'put', key, ...encoded }, ...operations],
-  });
+  const result = await commit(
+    request,
+    {
+      checks: [{ key, is: 'absent' }, ...checks],
+      operations: [{ op: 'put', key, ...encoded }, ...operations],
+    },
+    need,
+  );
   if (result.kind === 'committed') {
     const { revision } = result;
     return committedVersion(verbs, { key, encoded, revision }, revision);
@@ -159,7 +165,7 @@ async function draftOf(
     target.kind.custom === undefined ? object : await toStoredForm(request, { ...object });
   const encoded = await runYielding(encodeInSteps(target.kind, stored), verbs.clock);
   if (timeBudget.isSpent) await timeBudget.yieldNow();
-  return { key, encoded, checks, operations };
+  return { key, encoded, checks, operations, need: needOfCreation(request, object) };
 }
 
 /** Sets the server's metadata (uid, creationTimestamp), and checks namespace and path. */

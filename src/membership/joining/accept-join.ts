@@ -24,6 +24,7 @@ import {
   readMembers,
   tooManyConflicts,
 } from '../members.ts';
+import { canHoldStore } from '../replica-memory.ts';
 import { isReturnToken, returnTokenId } from '../return-offer.ts';
 import { currentCidrs } from '../second-family.ts';
 import type { WitnessGrant } from '../witness-protocol.ts';
@@ -70,10 +71,10 @@ export type AcceptComponents = GrantComponents & {
 };
 
 /**
- * Admits a node that has proven its token: as a replica while the cluster has too few, otherwise as
- * a worker. If the name is taken, a node with a token for replicas replaces a dead node of that
- * name on the same machine; in all other cases this throws not-admitted with the remedy. Also
- * admits witnesses.
+ * Admits a node that has proven its token: as a replica while the cluster has too few and the node
+ * has the memory for the store, otherwise as a worker. If the name is taken, a node with a token for
+ * replicas replaces a dead node of that name on the same machine; in all other cases this throws
+ * not-admitted with the remedy. Also admits witnesses.
  */
 export async function acceptJoin(
   components: AcceptComponents,
@@ -113,7 +114,13 @@ export async function acceptJoin(
   if (!isWorker()) throw removedMeanwhile();
   const { caCertificatePem } = keyring.keys;
   const settings = { clusterId: cluster.clusterId, ...currentCidrs(store, cluster) };
-  return { role: 'worker', ...settings, caCertificatePem, members: readMembers(store) };
+  const members = readMembers(store);
+  const grant = { role: 'worker', ...settings, caCertificatePem, members } as const;
+  const isWanted = trusted && members.length < components.replicasMax;
+  if (!isWanted || canHoldStore(store, record)) return grant;
+  const warning = `${record.node} joins as a worker and not as a replica, because its memory is too small for the cluster's store; give it more memory, and it is promoted`;
+  log.warn({ member: record.node, memoryMib: record.memoryMib }, warning);
+  return { ...grant, warning };
 }
 
 /**
@@ -153,7 +160,7 @@ async function putNode(
     const hasRoom =
       isReturnToken(tokenId) ||
       consensus.levels().level < WORKERS_LEVEL ||
-      store.count(MEMBERS_PREFIX) < replicasMax;
+      (store.count(MEMBERS_PREFIX) < replicasMax && canHoldStore(store, record));
     // Two joins of one identity must not both succeed, under two names.
     const joinKey = workerJoinKey(record.peer);
     const read = [joinKey, memberKey(record.peer), witnessKey(record.node)];

@@ -143,7 +143,9 @@ export async function joinCluster(
   log.info({ clusterId: grant.clusterId, members: grant.members.length }, 'joined the cluster');
   const own = { node: config.nodeName, peer: mesh.self };
   if (!('role' in grant)) return { ...grant, ...own, founder: false, settled: false };
-  await writeWorkerFiles(options.paths, { ...grant, ...own });
+  const { warning, ...granted } = grant;
+  if (warning !== undefined) log.warn({}, warning);
+  await writeWorkerFiles(options.paths, { ...granted, ...own });
   throw new SkeinError('role-changed', 'the cluster has admitted this node as a worker');
 }
 

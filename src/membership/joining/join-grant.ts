@@ -34,7 +34,11 @@ export type JoinGrant = ClusterSettings & ClusterKeys & MemberList;
  */
 export type WorkerGrant = ClusterSettings &
   Pick<ClusterKeys, 'caCertificatePem'> &
-  Pick<MemberList, 'members'> & { readonly role: 'worker' };
+  Pick<MemberList, 'members'> & {
+    readonly role: 'worker';
+    /** Why the node takes no free place of a replica. Release 0.5.0 ignores this field. */
+    readonly warning?: string;
+  };
 
 /** Limit for keys and certificates; everything else is shorter. */
 const TEXT_LENGTH_MAX = 64 * 1024;
@@ -56,7 +60,9 @@ export function parseMember(value: unknown): MemberRecord {
     addresses.length <= ADDRESSES_MAX &&
     addresses.every((address) => typeof address === 'string' && address.length <= NAME_LENGTH_MAX);
   if (!valid) throw new SkeinError('not-admitted', 'the join exchange lacks valid "addresses"');
-  const { nodeAddresses } = value as { nodeAddresses?: unknown };
+  const { nodeAddresses, memoryMib } = value as { nodeAddresses?: unknown; memoryMib?: unknown };
+  const hasMemory =
+    typeof memoryMib === 'number' && Number.isSafeInteger(memoryMib) && memoryMib > 0;
   const hasBoth = Array.isArray(nodeAddresses) && nodeAddresses.length === 2;
   return {
     ...(hasBoth && nodeAddresses.every((one) => isIP(String(one))) && { nodeAddresses }),
@@ -64,6 +70,7 @@ export function parseMember(value: unknown): MemberRecord {
     node: field(value, 'node', NAME_LENGTH_MAX),
     api: field(value, 'api', NAME_LENGTH_MAX),
     addresses,
+    ...(hasMemory && { memoryMib }),
   };
 }
 
@@ -129,7 +136,13 @@ export function parseGrant(value: unknown): JoinGrant {
  */
 export function parseWorkerGrant(value: unknown): WorkerGrant | undefined {
   if ((value as Partial<WorkerGrant> | null)?.role !== 'worker') return undefined;
-  return { role: 'worker', ...settingsOf(value), members: parseMemberList(value).members };
+  const { warning } = value as { warning?: unknown };
+  return {
+    role: 'worker',
+    ...settingsOf(value),
+    members: parseMemberList(value).members,
+    ...(typeof warning === 'string' && { warning }),
+  };
 }
 
 const settingsOf = (value: unknown) => ({

@@ -14,6 +14,7 @@ import { rejoinRemedy } from '../../data-directory/lasting-refusal.ts';
 import { writeMachineRecord } from '../../data-directory/machine-record.ts';
 import { messageOf, SkeinError } from '../../lib/errors.ts';
 import type { Logger } from '../../lib/logger.ts';
+import { usableMemoryMib } from '../../lib/usable-memory.ts';
 import type { JoinableMesh } from '../../mesh/mesh.ts';
 import { apiEndpoint } from '../../settings/own-addresses.ts';
 import type { NodeConfig, SettingKey } from '../../settings/settings.ts';
@@ -34,6 +35,7 @@ export function ownRecord(mesh: JoinableMesh, config: NodeConfig, start?: number
     node: config.nodeName,
     addresses: mesh.addresses(),
     api: apiEndpoint(config),
+    memoryMib: usableMemoryMib(),
     ...(start === undefined ? {} : { start, incarnation: mesh.incarnation }),
   };
 }

@@ -36,7 +36,7 @@ export class NodeHealthChecks {
     // space still serves reads and deletions.
     return [
       ...this.checks.map(({ name, check }) => ({ check: name, why: check() })),
-      { check: 'space', why: quota.problem() },
+      { check: 'space', why: quota.problem(), note: quota.warning() },
       { check: 'disk', why: freeSpace.problem() ?? votersFreeSpace.problem() },
       ...agentFindings(this.#core, this.#sources),
       ...(integrity === undefined ? [] : [{ check: 'integrity', why: integrity }]),

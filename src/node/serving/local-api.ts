@@ -10,6 +10,7 @@ import { LiveKinds } from '../../api/custom/live-kinds.ts';
 import { OutlineReader } from '../../api/custom/outline.ts';
 import { usageKinds } from '../../api/usage/kinds.ts';
 import { createVerbs } from '../../api/verbs/index.ts';
+import { LostPods } from '../../api/verbs/write-need.ts';
 import { createLocalClient } from '../../client/local-client.ts';
 import type { Journal } from '../../contracts/journal.ts';
 import type { ReplicaFeatures } from '../../extension/load.ts';
@@ -69,6 +70,8 @@ export async function openLocalApi(
   );
   const permissions = await permissionsOf(components, config);
   const authorizer = memberAuthorizer(store, permissions, features.roles);
+  const lostPods = new LostPods(store, () => core.quota.isNearlyFull());
+  stops.add('lost pods', async () => lostPods.close());
   const verbs = createVerbs(
     {
       store,
@@ -81,6 +84,7 @@ export async function openLocalApi(
       permissions: admissionPermissions(permissions, authorizer),
       isUnreachable,
       journal,
+      lostPods,
     },
     {
       serviceCidrs: cidrsOf(cluster).serviceCidrs,

@@ -7,7 +7,7 @@ import {
 } from '../../../agents/cluster/node-roles/decide-promotion.ts';
 import { type NodeRole, ROLE_LABEL } from '../../../agents/common/node-role.ts';
 import { votersTarget } from '../../../src/consensus/membership.ts';
-import { deleteMember, putMember, ZONE_LABEL } from '../../../src/membership/members.ts';
+import { deleteMember, putMember, putRecord, ZONE_LABEL } from '../../../src/membership/members.ts';
 import { nodeRoles } from '../../../src/membership/node-roles.ts';
 import { putWorker } from '../../../src/membership/workers.ts';
 import { node, TestCluster } from './support.ts';
@@ -148,6 +148,23 @@ t.test(
     t.match(cluster.list('Event'), [{ reason: 'Promoted' }]);
   },
 );
+
+t.test('node roles: a worker is promoted only with the memory for the store', async (t) => {
+  const { cluster, labelsAfter } = await setUp(t);
+  const { store } = cluster;
+  const setMemory = (name: string, memoryMib: number) =>
+    putWorker(store, { node: name, peer: name, api: '', addresses: [], trusted: true, memoryMib });
+  for (const name of ['v', 'w']) await setMemory(name, 256);
+  for (let n = 0; n < 20; n++) {
+    const operations = [putRecord(`/skein/filling//${n}`, { text: 'x'.repeat(1024 ** 2) })];
+    await store.transact({ checks: [], operations });
+  }
+  await deleteMember(store, 'b');
+  await cluster.client.delete('Node', { name: 'b' });
+  t.equal(await labelsAfter(100), 'replica untrusted-worker worker worker');
+  await setMemory('w', 1024);
+  t.equal(await labelsAfter(100), 'replica untrusted-worker worker replica');
+});
 
 t.test(
   'node roles: a replica that reboots, or only lacks Docker, is not replaced; a lost one is',

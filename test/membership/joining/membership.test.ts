@@ -14,6 +14,7 @@ import { Keyring } from '../../../src/encryption/keyring.ts';
 import { SkeinError } from '../../../src/lib/errors.ts';
 import { silentLogger } from '../../../src/lib/logger.ts';
 import { seededRandom } from '../../../src/lib/random.ts';
+import { usableMemoryMib } from '../../../src/lib/usable-memory.ts';
 import { MEMBERS_METHOD, startMembership } from '../../../src/membership/joining/membership.ts';
 import { Supersession } from '../../../src/membership/joining/superseded.ts';
 import { deleteMember, putMember, readMembers } from '../../../src/membership/members.ts';
@@ -301,7 +302,9 @@ t.test('membership: a new address is announced as soon as there is a quorum', as
 t.test('membership: only the first node creates its own record', async (t) => {
   const founder = await world(t, { founder: true, settled: false, records: [] });
   await until(() => readMembers(founder.store).length > 0, 'the announcement');
-  t.strictSame(readMembers(founder.store), [{ ...OWN, start: 1, incarnation: 'now' }]);
+  t.strictSame(readMembers(founder.store), [
+    { ...OWN, memoryMib: usableMemoryMib(), start: 1, incarnation: 'now' },
+  ]);
   t.strictSame(founder.removed, []);
 });
 

@@ -71,7 +71,7 @@ async function setUp({ level = 4, delay = async () => {} }: Options = {}) {
   const join = (
     tokenId: string,
     node: string,
-    { peer = node, ...place }: Record<string, string> = {},
+    { peer = node, ...place }: { readonly peer?: string; readonly [field: string]: unknown } = {},
   ) => {
     const request = { ...PLACE, ...place, node, peer, levels: { min: 1, max: 4 } };
     return acceptJoin(components, { peer, tokenId }, request);
@@ -102,6 +102,21 @@ t.test(
     t.match(grants[1], { caKeyPem: 'key' });
   },
 );
+
+t.test('roles: a machine that is too small for the store joins as a worker', async (t) => {
+  const { join, census, direct, roles } = await setUp();
+  for (let n = 0; n < 35; n++) {
+    const operations = [put(`/core/configmaps/n/a${n}`, { text: 'x'.repeat(1024 ** 2) })];
+    await direct.transact({ checks: [], operations });
+  }
+  t.match(await join('any', 'board', { memoryMib: 490 }), {
+    role: 'worker',
+    warning: /board joins as a worker .* memory is too small/,
+  });
+  await join('any', 'large', { memoryMib: 1024 });
+  t.strictSame(census(), { first: 'replica', board: 'worker', large: 'replica' });
+  t.notOk(roles.canHoldStore('board'));
+});
 
 t.test('roles: below feature level 4 every node joins as a replica', async (t) => {
   const { join, census } = await setUp({ level: 3 });

@@ -59,7 +59,7 @@ async function core(members: number, situation: Situation = {}): Promise<Cluster
     mesh: { self: 'p1', peers: () => peers },
     consensus: { status: () => status, levels: () => levels },
     store,
-    quota: { quotaBytes: 1000, problem: () => undefined },
+    quota: { quotaBytes: 1000, problem: () => undefined, warning: () => undefined },
     refusedPeers: { problem: () => undefined },
     freeSpace: { problem: () => undefined },
     votersFreeSpace: { problem: () => undefined },
