@@ -22,7 +22,7 @@ import type { FedCopy } from './copy.ts';
 import { Session } from './session.ts';
 
 export type UplinkComponents = {
-  readonly mesh: Pick<Mesh, 'openStream' | 'request' | 'serve'>;
+  readonly mesh: Pick<Mesh, 'openStream' | 'peers' | 'request' | 'serve'>;
   readonly copy: FedCopy;
   readonly clock: Clock;
   readonly random: Random;
@@ -75,6 +75,8 @@ export class Uplink {
   readonly #homeListeners = new Set<() => void>();
   readonly #lossListeners = new Set<() => void>();
   #isPinging = false;
+  /** The last session that was ended because its home did not answer over a working link. */
+  #unanswered: Session | undefined;
   /**
    * `#barrier` is the read barrier in progress. Callers that arrive meanwhile share `#nextBarrier`,
    * which starts after it.
@@ -217,8 +219,8 @@ export class Uplink {
       }
       // Behind NAT, try the same home once more. The session may have broken only because the
       // router has a new address, and trying each replica that cannot be dialled would cost
-      // seconds.
-      if (wasBehindNat) this.#wanted ??= home;
+      // seconds. A home that did not answer over a working link would only fail again.
+      if (wasBehindNat && this.#session !== this.#unanswered) this.#wanted ??= home;
       if (this.#session !== undefined) {
         this.#whenCurrent = Promise.withResolvers();
         this.#session = undefined;
@@ -273,9 +275,14 @@ export class Uplink {
     this.#pause.abort();
     if (session === undefined || this.#isPinging) return;
     this.#isPinging = true;
-    this.#components.mesh
+    const { mesh } = this.#components;
+    mesh
       .request(session.home, PING_METHOD, null, { deadlineMs: PING_DEADLINE_MS })
-      .catch(() => session.close())
+      .catch((error: unknown) => {
+        const isLinked = mesh.peers().some((one) => one.peer === session.home && one.connected);
+        if (isLinked && hasCode(error, 'deadline-exceeded')) this.#unanswered = session;
+        session.close();
+      })
       .finally(() => {
         this.#isPinging = false;
       });
