@@ -27,7 +27,7 @@ export const IMPAIRED_REASONS = {
   clock: 'ClockWrong',
 } as const satisfies Record<NodePart, string>;
 
-/** The reason of Ready=Unknown for a node that other nodes reach, but the leader does not. */
+/** The reason of Ready=Unknown for a live node that may not learn of the cluster's decisions. */
 export const CUT_OFF_REASON = 'CutOffFromLeader';
 
 /** The reason of Ready=False for a pod that is ready by its own probes, on a node out of service. */

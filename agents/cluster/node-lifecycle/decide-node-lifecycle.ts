@@ -146,7 +146,7 @@ function impairment({ cause, probation }: Health): News {
 function outOfServiceBy({ health, speaking, reported }: NodeView): News | undefined {
   if (health?.step !== 'out') return undefined;
   const { reason, message } = impairment(health);
-  if (health.cause?.isCutOff) return { status: 'Unknown', reason: CUT_OFF_REASON, message };
+  if (health.isCutOff) return { status: 'Unknown', reason: CUT_OFF_REASON, message };
   return speaking && reported?.status !== 'False'
     ? { status: 'False', reason, message }
     : undefined;

@@ -19,7 +19,6 @@ const CUT_OFF: ObservedSymptom = {
   part: 'cluster-state',
   kind: 'hung',
   detail: 'other nodes reach it, but the leader does not',
-  isCutOff: true,
 };
 
 const FLAPPING: ObservedSymptom = {
@@ -86,12 +85,15 @@ export class HealthRecords {
 
   #symptomsOf(node: string, before: Health, nowMs: number): ObservedSymptom[] | undefined {
     const tracker = this.#tracker;
-    if (!tracker.isSpeaking(node, nowMs)) return tracker.isCutOff(node) ? [CUT_OFF] : undefined;
-    // A link that loses large packets comes and goes. Between two cuts the node reports that its
-    // state is outdated, which is the same fault and must not change the Node each time.
+    // A link that loses large packets comes and goes. The cuts and the node's reports between the
+    // cuts show the same fault, so neither may restart the delays or change the Node.
+    if (!tracker.isSpeaking(node, nowMs)) {
+      if (!tracker.isCutOff(node)) return undefined;
+      return before.cause?.part === 'link' ? [before.cause, CUT_OFF] : [CUT_OFF];
+    }
     const symptoms: ObservedSymptom[] = tracker
       .symptoms(node)
-      .map((one) => (one.part === CUT_OFF.part && before.cause?.isCutOff ? CUT_OFF : one));
+      .map((one) => (one.part === CUT_OFF.part && before.cause === CUT_OFF ? CUT_OFF : one));
     if (isFlapping(this.#losses.get(node), nowMs)) symptoms.push(FLAPPING);
     const { status, message = '' } = tracker.reported(node) ?? {};
     if (status !== 'False' || message === NODE_SHUTTING_DOWN) return symptoms;
@@ -115,8 +117,8 @@ export class HealthRecords {
 }
 
 /** The parts of a verdict that are written to the Node. */
-function summaryOf({ step, cause, probation }: Health): string {
-  return step === 'healthy' ? '' : `${step} ${cause?.detail} ${probation?.lastsMs}`;
+function summaryOf({ step, cause, isCutOff, probation }: Health): string {
+  return step === 'healthy' ? '' : `${step} ${cause?.detail} ${isCutOff} ${probation?.lastsMs}`;
 }
 
 /** Reads the verdict of an earlier leader. That leader's count of relapses is not stored. */
@@ -125,7 +127,8 @@ function healthOn(node: Node, nowMs: number): Health {
   const part = NODE_PARTS.find((one) => IMPAIRED_REASONS[one] === reason);
   if (part === undefined) return HEALTHY;
   const isCutOff = findCondition(node, 'Ready')?.reason === CUT_OFF_REASON;
-  const cause: ObservedSymptom = isCutOff ? CUT_OFF : { part, kind: 'failing', detail: message };
-  if (isOutOfService(node)) return resumed('out', cause, nowMs);
+  const cause: ObservedSymptom =
+    message === CUT_OFF.detail ? CUT_OFF : { part, kind: 'failing', detail: message };
+  if (isOutOfService(node)) return { ...resumed('out', cause, nowMs), isCutOff };
   return resumed(isClosed(node) ? 'closed' : 'named', cause, nowMs);
 }

@@ -17,8 +17,6 @@ export type Step = (typeof STEPS)[number];
 export type ObservedSymptom = Symptom & {
   /** The node itself declares that it is not ready, as a kubelet does while its runtime is down. */
   readonly isDeclared?: true;
-  /** The leader's own observation that other nodes reach the node, while the leader does not. */
-  readonly isCutOff?: true;
 };
 
 /** The verdict on one node, with what the next judgement must remember. */
@@ -26,6 +24,8 @@ export type Health = {
   readonly step: Step;
   /** The symptom that led to the step; undefined exactly if the node is healthy. */
   readonly cause: ObservedSymptom | undefined;
+  /** The node is out, and may not learn of the cluster's decisions, such as a pod's deletion. */
+  readonly isCutOff: boolean;
   /** Since when each current symptom has been observed without a break. */
   readonly sinceMs: Readonly<Partial<Record<NodePart, number>>>;
   /** Set while the symptoms have ended or eased, but the node has to prove that this lasts. */
@@ -40,9 +40,12 @@ export type Health = {
 /** The other nodes: those with a symptom that closes a node, and the live ones without one. */
 export type Others = { readonly broken: number; readonly fit: number };
 
+type Situation = { readonly others: Others; readonly nowMs: number };
+
 export const HEALTHY: Health = {
   step: 'healthy',
   cause: undefined,
+  isCutOff: false,
   sinceMs: {},
   probation: undefined,
   relapses: 0,
@@ -57,6 +60,8 @@ export const HEALTHY: Health = {
 const OUT_MS = 12_000;
 /** A node's copy of the cluster's state lags for a moment after every election and restart. */
 const CATCH_UP_MS = 5_000;
+/** Shorter than `OUT_MS`, because a shared fault breaks the links of all nodes at the same time. */
+const LINK_OUT_MS = 5_000;
 
 /**
  * How long a symptom must last for each step. A part without `out` leaves the running pods alone:
@@ -66,15 +71,18 @@ const DELAYS_MS: Readonly<Record<NodePart, Partial<Record<Step, number>>>> = {
   descriptors: { closed: 0 },
   disk: { closed: 0, out: OUT_MS },
   runtime: { closed: 0, out: OUT_MS },
+  link: { closed: 0, out: LINK_OUT_MS },
   sandbox: { closed: 0 },
   'cluster-state': { closed: CATCH_UP_MS, out: CATCH_UP_MS + OUT_MS },
   'service-rules': { closed: 0 },
-  link: { closed: 0 },
   presence: { closed: 0 },
   processor: { named: 0 },
   memory: { named: 0 },
   clock: { named: 0 },
 };
+
+/** The parts through which a node learns of the cluster's decisions. */
+const RECEIVING_PARTS: readonly NodePart[] = ['link', 'cluster-state'];
 
 /** A node that is closed again within this time after its return has relapsed. */
 const RELAPSE_MS = 600_000;
@@ -101,7 +109,19 @@ export function resumed(step: Step, cause: ObservedSymptom, nowMs: number): Heal
 export function judge(
   before: Health,
   symptoms: readonly ObservedSymptom[],
-  { others, nowMs }: { readonly others: Others; readonly nowMs: number },
+  situation: Situation,
+): Health {
+  const health = judgeStep(before, symptoms, situation);
+  const isDeaf = [health.cause, ...symptoms].some(
+    (symptom) => symptom !== undefined && RECEIVING_PARTS.includes(symptom.part),
+  );
+  return { ...health, isCutOff: health.step === 'out' && isDeaf };
+}
+
+function judgeStep(
+  before: Health,
+  symptoms: readonly ObservedSymptom[],
+  { others, nowMs }: Situation,
 ): Health {
   const limit = limitOf(others);
   const sinceMs = Object.fromEntries(

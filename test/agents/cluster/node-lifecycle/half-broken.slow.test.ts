@@ -120,6 +120,21 @@ t.test("half-broken node: a Service's only pod serves until the node is lost", a
   await cluster.until('no endpoint', () => served('db') === ' ', 500);
 });
 
+t.test('half-broken node: a link that comes and goes makes its node unreachable', async (t) => {
+  const { cluster, presences, state } = await start(t);
+  const states: string[] = [];
+  for (let round = 0; round < 6; round++) {
+    for (const presence of [broken('link'), { kind: 'suspect', isCutOff: true } as const]) {
+      presences.set(presence, 'n1');
+      await cluster.pass(2000);
+      if (states.at(-1) !== state('n1')) states.push(state('n1'));
+    }
+  }
+  t.same(states, ['True LinkFault NoSchedule', 'Unknown LinkFault NoSchedule NoExecute']);
+  presences.set(WORKING, 'n1');
+  await cluster.until('back', () => state('n1') === 'True', 500);
+});
+
 t.test('half-broken node: a pod that names the node is moved once, not in a loop', async (t) => {
   const { cluster, nodes, presences, deploy } = await start(t);
   nodes.kill('n1');

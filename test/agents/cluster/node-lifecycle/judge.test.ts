@@ -37,7 +37,7 @@ t.test('judge: each part has its steps', async (t) => {
     sandbox: 'closed@0',
     'cluster-state': 'closed@5 out@17',
     'service-rules': 'closed@0',
-    link: 'closed@0',
+    link: 'closed@0 out@5',
     presence: 'closed@0',
     processor: 'named@0',
     memory: 'named@0',
@@ -52,6 +52,18 @@ t.test('judge: the symptom with the furthest step is the cause', async (t) => {
   node.has(20, symptom('sandbox'), symptom('cluster-state'), symptom('clock'));
   t.match(node.health, { cause: { part: 'cluster-state' }, isSettled: true });
   t.equal(node.has(5, symptom('clock')), 'named@0');
+});
+
+t.test('judge: a node that is out is cut off only if it may miss decisions', async (t) => {
+  const isCutOffBy = (seconds: number, ...parts: NodePart[]) => {
+    const node = new Patient();
+    node.has(seconds, ...parts.map(symptom));
+    return node.health.isCutOff;
+  };
+  t.notOk(isCutOffBy(60, 'disk'));
+  t.ok(isCutOffBy(60, 'disk', 'cluster-state'));
+  t.ok(isCutOffBy(60, 'link'));
+  t.notOk(isCutOffBy(3, 'link'), 'a node that is only closed');
 });
 
 t.test('judge: the other nodes limit the step', async (t) => {
