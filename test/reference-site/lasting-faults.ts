@@ -47,6 +47,8 @@ export const LASTING_EVENTS = {
   }),
   'one-way-cut': lasting({
     roles: ['follower', 'worker', 'witness'],
+    // A worker needs only its home, which can be any replica.
+    harmlessTo: ['worker'],
     inject: (cluster, machine, leader) => cluster.cutOneWay(leader, machine),
   }),
   'stuck-thread': lasting({ mayStop: true, inject: (cluster, machine) => cluster.stall(machine) }),
