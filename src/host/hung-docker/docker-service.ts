@@ -1,10 +1,10 @@
 /** Docker's daemon on this machine: its socket, its process and its systemd unit. */
 
 import { readdir, readFile, readlink, realpath } from 'node:fs/promises';
-import { get } from 'node:http';
 import { setTimeout as delay } from 'node:timers/promises';
 import { runCommand } from '../../lib/linux/command.ts';
 import { ifMissing } from '../../lib/missing-files.ts';
+import { http } from '../../lib/node-http.ts';
 import { hasSystemd } from '../node-process.ts';
 import { showUnits, type UnitProperties } from '../systemd-units.ts';
 import { configurationPathOf, DOCKER_UNIT, type DockerDaemon } from './decide-restart.ts';
@@ -48,10 +48,12 @@ export function dockerServiceAt(socketPath: string): DockerService {
 /** Resolves with the error's code if the request has got no response. */
 function ask(socketPath: string, signal: AbortSignal): Promise<string | undefined> {
   return new Promise((resolve) => {
-    get({ socketPath, path: PROBE_PATH, agent: false, signal }, (response) => {
-      response.destroy();
-      resolve(undefined);
-    }).on('error', ({ code }: NodeJS.ErrnoException) => resolve(code));
+    http
+      .get({ socketPath, path: PROBE_PATH, agent: false, signal }, (response) => {
+        response.destroy();
+        resolve(undefined);
+      })
+      .on('error', ({ code }: NodeJS.ErrnoException) => resolve(code));
   });
 }
 
