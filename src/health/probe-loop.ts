@@ -39,6 +39,8 @@ export class ProbeLoop {
   #timer: Timer | undefined;
   /** The next run is thorough. */
   #isDoubted = false;
+  /** The next run repeats a slow run. */
+  #isRecheck = false;
   #thoroughEndedMs = Number.NEGATIVE_INFINITY;
   #failures = 0;
   readonly #patienceMsMin: number;
@@ -115,14 +117,16 @@ export class ProbeLoop {
     this.#failures = 0;
     this.#patienceMs = Math.min(Math.max(2 * durationMs, this.#patienceMsMin), PATIENCE_MS_MAX);
     this.#find(undefined);
-    // A long run may have been a hang that has ended. The next run tells: if that run is quick, the
-    // patience is short again for the next hang.
-    this.#isDoubted ||= this.#patienceMs > this.#patienceMsMin;
+    // A long run may have been a hang that has ended. One more run tells: if that run is quick, the
+    // patience is short again for the next hang. If it is slow too, more runs would only add load.
+    this.#isRecheck = !this.#isRecheck && this.#patienceMs > this.#patienceMsMin;
+    this.#isDoubted ||= this.#isRecheck;
     this.#runAfter(this.#isDoubted ? PAUSE_MS : this.#probe.periodMs);
   }
 
   #failed(detail: string): void {
     this.#failures++;
+    this.#isRecheck = false;
     this.#isDoubted = true;
     const isConfirmed = this.#failures >= FAILURES_MIN;
     if (isConfirmed) this.#find({ kind: 'failing', detail });

@@ -101,6 +101,14 @@ t.test('evidence: a part that is always slow is reported once', async (t) => {
   t.same(changes, ['8 s: a write does not end', '15 s: works']);
 });
 
+t.test('evidence: a part that is always slow is not probed for ever', async (t) => {
+  const { clock, evidence, disk, pass } = start();
+  disk.answer = () => sleep(5_000, clock);
+  evidence.doubt('disk');
+  await pass(60);
+  t.equal(disk.runs.length, 2);
+});
+
 t.test('evidence: a probe is not hung while other work on the part succeeds', async (t) => {
   const { evidence, disk, changes, pass } = start();
   disk.answer = () => new Promise(() => {});
