@@ -1,6 +1,7 @@
 /** The probes of what every pod needs for its start: the container runtime, and a sandbox. */
 
 import type { Evidence, Probe } from '../../../../src/contracts/node-health.ts';
+import { messageOf } from '../../../../src/lib/errors.ts';
 import { withTimeout } from '../common/deadlines.ts';
 import { LABEL } from '../common/labels.ts';
 import type { PodServices } from '../deps.ts';
@@ -19,6 +20,8 @@ const SANDBOX_PATIENCE_MS = 15_000;
 const PROBE_NAME = 'skein-probe';
 /** No container has this label, so the runtime's answer is short on any node. */
 const UNUSED_LABEL = 'dev.skein.none=true';
+/** A full disk is no fault: any pod can fill it, and the condition DiskPressure deals with it. */
+const DISK_FULL = /no space left on device|disk quota exceeded/i;
 
 /** Adds both probes. Returns the function that removes them. */
 export function addStartProbes(ports: Ports): () => void {
@@ -33,7 +36,9 @@ export function addStartProbes(ports: Ports): () => void {
     patienceMs: SANDBOX_PATIENCE_MS,
     run({ signal }) {
       evidence.doubt('disk');
-      return startTestSandbox(ports, signal);
+      return startTestSandbox(ports, signal).catch((error: unknown) => {
+        if (!DISK_FULL.test(messageOf(error))) throw error;
+      });
     },
   };
   const removals = [

@@ -50,6 +50,14 @@ t.test("pods: a tenant's sandbox that fails or hangs is no symptom", async (t) =
   runtime.heal();
 });
 
+t.test('pods: a full disk is no symptom, since any pod can fill it', async (t) => {
+  const { node, symptom, probes } = await probed(t);
+  node.network.failure = 'write /var/lib/cni/networks/skein/lock: no space left on device';
+  await node.run('first', { containers: [sleeper], terminationGracePeriodSeconds: 0 });
+  await until('four probes', 40_000, async () => probes.connected >= 4);
+  t.equal(symptom(), undefined);
+});
+
 t.test(
   'pods: the node does not undo the mark of its pods while it is out of service',
   async (t) => {
