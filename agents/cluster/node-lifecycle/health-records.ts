@@ -1,6 +1,6 @@
 /** Gives the judge its evidence about each node, and keeps its verdicts for one term of leadership. */
 
-import { NODE_PARTS } from '../../../src/contracts/node-health.ts';
+import { NODE_PARTS, type Symptom } from '../../../src/contracts/node-health.ts';
 import { findCondition } from '../../../src/resources/common/conditions.ts';
 import { NODE_SHUTTING_DOWN } from '../../common/host-state.ts';
 import type { Node } from '../../common/kinds.ts';
@@ -13,7 +13,17 @@ import {
 } from '../../common/node-health.ts';
 import { isFlapping, type Losses, observeLosses } from './flapping.ts';
 import { HEALTHY, type Health, isBroken, judge, type ObservedSymptom, resumed } from './judge.ts';
+import type { ReportedReadiness } from './protocol.ts';
 import type { HeartbeatTracker } from './tracker.ts';
+
+/** What the leader knows of a node at one moment. */
+type Sighting =
+  | {
+      readonly state: 'reporting';
+      readonly symptoms: readonly Symptom[];
+      readonly ready: ReportedReadiness | undefined;
+    }
+  | { readonly state: 'lost' | 'unknown'; readonly isCutOff: boolean };
 
 const CUT_OFF: ObservedSymptom = {
   part: 'cluster-state',
@@ -49,15 +59,17 @@ export class HealthRecords {
 
   /** Judges all `nodes`, forgets all others, and returns the names of those whose verdict changed. */
   update(nodes: readonly Node[], nowMs: number): string[] {
-    this.#losses = new Map(nodes.map((node) => [node.metadata.name, this.#lossesOf(node, nowMs)]));
     const seen = nodes.map((node) => {
       const { name } = node.metadata;
       const before = this.#records.get(name) ?? healthOn(node, nowMs);
-      const symptoms = this.#symptomsOf(name, before, nowMs);
+      const sighting = this.#sightingOf(name, nowMs);
+      const losses = observeLosses(this.#losses.get(name), node, { state: sighting.state, nowMs });
+      const symptoms = symptomsOf(sighting, before, isFlapping(losses, nowMs));
       const parts = symptoms?.map(({ part }) => part);
       const broken = isBroken(parts ?? NODE_PARTS.filter((part) => part in before.sinceMs));
-      return { name, before, symptoms, broken, fit: !broken && this.#isRunning(node, nowMs) };
+      return { name, before, losses, symptoms, broken, fit: !broken && isRunning(node, sighting) };
     });
+    this.#losses = new Map(seen.map(({ name, losses }) => [name, losses]));
     const [broken, fit] = [seen.filter((one) => one.broken), seen.filter((one) => one.fit)];
     const changed: string[] = [];
     this.#records = new Map();
@@ -76,44 +88,51 @@ export class HealthRecords {
     return changed;
   }
 
-  #lossesOf(node: Node, nowMs: number): Losses | undefined {
-    const { name } = node.metadata;
-    const absent = this.#tracker.verdict(name, nowMs) === 'silent' ? 'lost' : 'unknown';
-    const state = this.#tracker.isSpeaking(name, nowMs) ? 'reporting' : absent;
-    return observeLosses(this.#losses.get(name), node, { state, nowMs });
-  }
-
-  #symptomsOf(node: string, before: Health, nowMs: number): ObservedSymptom[] | undefined {
+  /** Asks the tracker once, since this runs for all nodes at every tick. */
+  #sightingOf(name: string, nowMs: number): Sighting {
     const tracker = this.#tracker;
-    // A link that loses large packets comes and goes. The cuts and the node's reports between the
-    // cuts show the same fault, so neither may restart the delays or change the Node.
-    if (!tracker.isSpeaking(node, nowMs)) {
-      if (!tracker.isCutOff(node)) return undefined;
-      return before.cause?.part === 'link' ? [before.cause, CUT_OFF] : [CUT_OFF];
+    if (tracker.isSpeaking(name, nowMs)) {
+      return {
+        state: 'reporting',
+        symptoms: tracker.symptoms(name),
+        ready: tracker.reported(name),
+      };
     }
-    const symptoms: ObservedSymptom[] = tracker
-      .symptoms(node)
-      .map((one) => (one.part === CUT_OFF.part && before.cause === CUT_OFF ? CUT_OFF : one));
-    if (isFlapping(this.#losses.get(node), nowMs)) symptoms.push(FLAPPING);
-    const { status, message = '' } = tracker.reported(node) ?? {};
-    if (status !== 'False' || message === NODE_SHUTTING_DOWN) return symptoms;
-    // The node declares that its runtime is down. A more serious symptom is the likely cause.
-    const runtime: ObservedSymptom = { part: 'runtime', kind: 'failing', detail: message };
-    const [first = runtime, ...rest] = NODE_PARTS.flatMap((part) =>
-      part === 'runtime' ? [runtime] : symptoms.filter((one) => one.part === part),
-    );
-    return [{ ...first, isDeclared: true }, ...rest];
+    if (tracker.verdict(name, nowMs) === 'silent') return { state: 'lost', isCutOff: false };
+    return { state: 'unknown', isCutOff: tracker.isCutOff(name) };
   }
+}
 
-  /** False for a node that is lost or shuts down, and for one that has not returned from that. */
-  #isRunning(node: Node, nowMs: number): boolean {
-    const { name } = node.metadata;
-    if (this.#tracker.isSpeaking(name, nowMs)) {
-      return this.#tracker.reported(name)?.status !== 'False';
-    }
-    const isReady = findCondition(node, 'Ready')?.status === 'True';
-    return isReady && this.#tracker.verdict(name, nowMs) === 'heard';
+/** Returns undefined if nothing current is known of the node. */
+function symptomsOf(
+  sighting: Sighting,
+  before: Health,
+  flaps: boolean,
+): ObservedSymptom[] | undefined {
+  // A link that loses large packets comes and goes. The cuts and the node's reports between the
+  // cuts show the same fault, so neither may restart the delays or change the Node.
+  if (sighting.state !== 'reporting') {
+    if (!sighting.isCutOff) return undefined;
+    return before.cause?.part === 'link' ? [before.cause, CUT_OFF] : [CUT_OFF];
   }
+  const symptoms: ObservedSymptom[] = sighting.symptoms.map((one) =>
+    one.part === CUT_OFF.part && before.cause === CUT_OFF ? CUT_OFF : one,
+  );
+  if (flaps) symptoms.push(FLAPPING);
+  const { status, message = '' } = sighting.ready ?? {};
+  if (status !== 'False' || message === NODE_SHUTTING_DOWN) return symptoms;
+  // The node declares that its runtime is down. A more serious symptom is the likely cause.
+  const runtime: ObservedSymptom = { part: 'runtime', kind: 'failing', detail: message };
+  const [first = runtime, ...rest] = NODE_PARTS.flatMap((part) =>
+    part === 'runtime' ? [runtime] : symptoms.filter((one) => one.part === part),
+  );
+  return [{ ...first, isDeclared: true }, ...rest];
+}
+
+/** False for a node that is lost or shuts down, and for one that has not returned from that. */
+function isRunning(node: Node, sighting: Sighting): boolean {
+  if (sighting.state === 'reporting') return sighting.ready?.status !== 'False';
+  return sighting.state === 'unknown' && findCondition(node, 'Ready')?.status === 'True';
 }
 
 /** The parts of a verdict that are written to the Node. */
