@@ -349,9 +349,11 @@ export const OWN_ROLES: Readonly<Record<string, string>> = {
   'namespace-controller': `
     create core namespaces`,
   // Claims are read because a pod with a single-node volume is replaced only after it has ended.
+  // Jobs are read because a stuck pod is deleted early only if its Job can afford the failure.
   // This account also renews the node Leases.
   'node-controller': `
     list,watch,create,update coordination.k8s.io leases
+    list,watch batch jobs
     read core persistentvolumeclaims`,
   'persistent-volume-binder': `
     patch core persistentvolumes,persistentvolumeclaims
