@@ -1,6 +1,6 @@
 import t, { type Test } from 'tap';
 import type { Presence } from '../../../../agents/cluster/node-lifecycle/protocol.ts';
-import type { PersistentVolumeClaim } from '../../../../agents/common/kinds.ts';
+import type { Job, PersistentVolumeClaim } from '../../../../agents/common/kinds.ts';
 import { replicaSet } from '../objects.ts';
 import { node, TestCluster } from '../support.ts';
 import { Presences } from './presences.ts';
@@ -60,6 +60,7 @@ t.test("evictions: a Job's pod that has not started leaves a closed node", async
     spec: { nodeName: 'n1', restartPolicy: 'Never', containers },
   };
   const metadata = { name: 'report', namespace: 'default' };
-  await cluster.apply([{ apiVersion: 'batch/v1', kind: 'Job', metadata, spec: { template } }]);
+  const job: Job = { apiVersion: 'batch/v1', kind: 'Job', metadata, spec: { template } };
+  await cluster.apply([job]);
   t.same(await leavingAfterFault(), ['report']);
 });
