@@ -6,6 +6,7 @@
 import type { MemberRecord } from '../data-directory/data-dir.ts';
 import { parseQuantity, unitsOf } from '../resources/common/quantity.ts';
 import type { Node } from '../resources/generated/kinds.ts';
+import { roomOf } from '../store/footprint.ts';
 import { objectKey, resourcePrefix } from '../store/keys.ts';
 import { hasRoomFor, type ReplicaMemory } from '../store/space-quota.ts';
 import type { StoreReader } from '../store/types.ts';
@@ -14,6 +15,11 @@ import { MEMBERS_PREFIX, readMembers } from './members.ts';
 type Known = Pick<MemberRecord, 'node' | 'memoryMib'>;
 
 const NODES_PREFIX = resourcePrefix('', 'nodes');
+/**
+ * Machines of one model differ by a few MiB. So a node equals a replica if it has this share of the
+ * replica's memory, and of the replica's room for objects.
+ */
+const EQUAL_SHARE = 0.9;
 
 /**
  * Returns a function that finds the replica with the least memory. `own` is this node, whose record
@@ -41,10 +47,19 @@ export function smallestReplicaOf(store: StoreReader, own: ReplicaMemory): () =>
 
 /**
  * True unless the node has too little memory for the present store. As a replica, such a node would
- * lower the quota to about the store's size or below, or would run out of memory itself.
+ * lower the quota to about the store's size or below, or would run out of memory itself. A node
+ * that equals a present replica always qualifies: otherwise a cluster of equal machines with a full
+ * store could not replace a lost replica.
  */
 export function canHoldStore(store: StoreReader, node: Known): boolean {
-  return hasRoomFor(store, memoryBytesOf(store, node));
+  const memoryBytes = memoryBytesOf(store, node);
+  if (hasRoomFor(store, memoryBytes)) return true;
+  return readMembers(store)
+    .map((replica) => memoryBytesOf(store, replica))
+    .some(
+      (bytes) =>
+        memoryBytes >= EQUAL_SHARE * bytes && roomOf(memoryBytes) >= EQUAL_SHARE * roomOf(bytes),
+    );
 }
 
 /**

@@ -1,6 +1,6 @@
 import t from 'tap';
 import { deleteMember, putMember } from '../../src/membership/members.ts';
-import { smallestReplicaOf } from '../../src/membership/replica-memory.ts';
+import { canHoldStore, smallestReplicaOf } from '../../src/membership/replica-memory.ts';
 import { putWorker } from '../../src/membership/workers.ts';
 import { createLocalStore } from '../support/local-store.ts';
 import { put } from '../support/store-values.ts';
@@ -31,4 +31,22 @@ t.test("replica memory: for a member of 0.5.0 its Node's capacity is used", asyn
   const node = put('/core/nodes//old', { status: { capacity: { memory: '501760Ki' } } });
   await store.transact({ checks: [], operations: [node] });
   t.strictSame(smallest(), sized('old', 490));
+});
+
+t.test('replica memory: a machine like the replicas can hold even a full store', async (t) => {
+  const store = createLocalStore();
+  await putMember(store, { ...place('a'), memoryMib: 490 });
+  await putMember(store, { ...place('b'), memoryMib: 4096 });
+  for (let n = 0; n < 20; n++) {
+    const operations = [put(`/core/configmaps/n/a${n}`, { text: 'x'.repeat(MIB) })];
+    await store.transact({ checks: [], operations });
+  }
+  const canHold = (memoryMib: number) => canHoldStore(store, { node: 'spare', memoryMib });
+  t.ok(canHold(490));
+  t.ok(canHold(486), 'another kernel leaves a few MiB less');
+  t.notOk(canHold(460));
+  await deleteMember(store, 'a');
+  t.notOk(canHold(490), 'among larger replicas, the machine would stop the writes');
+  await putMember(store, { ...place('c'), memoryMib: 450 });
+  t.notOk(canHold(256), 'all of the smallest machines have the same quota');
 });
