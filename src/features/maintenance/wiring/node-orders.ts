@@ -14,6 +14,11 @@ import { serveInstaller } from './installers.ts';
  * for example.
  */
 const ADVISORY_CHECKS = ['priority', 'settings', 'clock'];
+/**
+ * The checks that fail a trial only with an error. A release with a lower quota may find the store
+ * nearly full, and still work. One that finds the store full would stop the cluster's roll-outs.
+ */
+const ADVISORY_WARNINGS = ['space'];
 
 /**
  * Reboot and health orders are served only from `onStarted` on, so that an answer proves that the
@@ -41,11 +46,17 @@ function serveReboots(host: NodeHost): void {
 function serveHealth({ core: { mesh, store }, orders, health }: NodeHost): void {
   orders.serve(HEALTH_ORDER, async (_question, signal) => {
     await store.readBarrier({ signal });
-    const faults = health()
-      .filter(
-        ({ check, why, note }) => (why ?? note) !== undefined && !ADVISORY_CHECKS.includes(check),
-      )
-      .map(({ check }) => check);
-    return { incarnation: String(mesh.incarnation), faults };
+    return { incarnation: String(mesh.incarnation), faults: faultsOf(health()) };
   });
+}
+
+/** Returns the names of the checks that fail a trial, if they are new. */
+export function faultsOf(health: ReturnType<NodeHost['health']>): string[] {
+  return health
+    .filter(({ check }) => !ADVISORY_CHECKS.includes(check))
+    .filter(
+      ({ check, why, note }) =>
+        why !== undefined || (note !== undefined && !ADVISORY_WARNINGS.includes(check)),
+    )
+    .map(({ check }) => check);
 }
