@@ -8,7 +8,7 @@ import { type FileHandle, mkdir, open, readdir, rename, unlink } from 'node:fs/p
 import { basename, dirname, extname, join } from 'node:path';
 import { promisify } from 'node:util';
 import { withDeadline } from '../../lib/async.ts';
-import type { Clock } from '../../lib/clock.ts';
+import type { Clock, Timer } from '../../lib/clock.ts';
 import { messageOf } from '../../lib/errors.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { ifMissing } from '../../lib/missing-files.ts';
@@ -39,6 +39,8 @@ export type LogFileComponents = {
 
 const STANDARD_OUTPUT = 1;
 const DAY_MS = 86_400_000;
+/** While the node's time is in doubt, the check of the backups' age is put off by this time. */
+const DOUBT_CHECK_MS = 60_000;
 /**
  * Maximum of events in one write: a slow disk gets a few large writes instead of many small ones.
  */
@@ -68,6 +70,7 @@ class LogFile implements AuditSink {
   #size = 0;
   #writing: Promise<void> | undefined;
   #isFailing = false;
+  #laterPrune: Timer | undefined;
 
   constructor(components: LogFileComponents, options: LogFileOptions) {
     this.#components = components;
@@ -96,6 +99,7 @@ class LogFile implements AuditSink {
     await withDeadline(() => writing, { clock, deadlineMs: graceMs, what: 'the audit log' }).catch(
       () => onLost(this.#queue.length),
     );
+    this.#laterPrune?.cancel();
     if (this.#queue.length === 0) await this.#file?.close();
   }
 
@@ -149,13 +153,25 @@ class LogFile implements AuditSink {
 
   async #prune(): Promise<void> {
     const { path } = this.#options;
+    const { clock, log } = this.#components;
     const names = await readdir(dirname(path));
-    const now = this.#components.clock.nowMs();
-    for (const name of outdated(names, this.#options, now)) {
+    const ageDaysMax = clock.isInDoubt?.() ? 0 : this.#options.ageDaysMax;
+    if (ageDaysMax !== this.#options.ageDaysMax) this.#pruneLater();
+    for (const name of outdated(names, { ...this.#options, ageDaysMax }, clock.nowMs())) {
       await unlink(join(dirname(path), name)).catch((error: unknown) => {
-        this.#components.log.warn({ name, error: messageOf(error) }, 'an old audit log stays');
+        log.warn({ name, error: messageOf(error) }, 'an old audit log stays');
       });
     }
+  }
+
+  #pruneLater(): void {
+    const { clock, log } = this.#components;
+    this.#laterPrune?.cancel();
+    this.#laterPrune = clock.after(DOUBT_CHECK_MS, () => {
+      this.#prune().catch((error: unknown) => {
+        log.warn({ error: messageOf(error) }, 'old audit logs stay');
+      });
+    });
   }
 }
 

@@ -9,10 +9,12 @@ import t, { type Test } from 'tap';
 import { type LogFileComponents, openLogFile, outdated } from '../../../src/api/audit/log-file.ts';
 import { createWebhookSink } from '../../../src/api/audit/webhook.ts';
 import { readWebhookServer } from '../../../src/api/audit/webhook-config.ts';
-import { systemClock } from '../../../src/lib/clock.ts';
+import { type Clock, systemClock } from '../../../src/lib/clock.ts';
 import { silentLogger } from '../../../src/lib/logger.ts';
 import { seededRandom } from '../../../src/lib/random.ts';
 import { testdir } from '../../support/testdir.ts';
+import { until } from '../../support/until.ts';
+import { VirtualClock } from '../../support/virtual-clock.ts';
 
 const GRACE_MS = 10_000;
 const limits = { fileBytesMax: 1_000, backupsMax: 2, ageDaysMax: 0 };
@@ -72,6 +74,29 @@ t.test('audit file: backups are deleted by number and age, other files are not',
   t.same(gone(2, 0), [names[3]]);
   t.same(gone(0, 1), [names[2], names[3]]);
   t.same(gone(0, 0), []);
+});
+
+t.test('audit file: no backup is deleted by age while the time is in doubt', async (t) => {
+  const directory = testdir(t);
+  const [old, recent] = ['2025', '2027'].map((year) => `audit-${year}-01-01T10-00-00.000.log`);
+  for (const name of [old, recent]) await writeFile(`${directory}/${name}`, '');
+  const time = new VirtualClock(Date.UTC(2027, 0, 2));
+  let errorMs = 365 * 86_400_000;
+  const clock: Clock = {
+    ...systemClock,
+    nowMs: () => time.nowMs() + errorMs,
+    after: (delayMs, action) => time.after(delayMs, action),
+    isInDoubt: () => errorMs !== 0,
+  };
+  const options = { ...limits, path: join(directory, 'audit.log'), ageDaysMax: 30 };
+  const file = await openLogFile({ ...components().parts, clock }, options);
+  const names = async () => (await readdir(directory)).sort();
+  t.same(await names(), [old, recent, 'audit.log']);
+  errorMs = 0;
+  time.advance(60_000);
+  await until(async () => (await names()).length < 3);
+  t.same(await names(), [recent, 'audit.log']);
+  await file.close(GRACE_MS);
 });
 
 t.test('audit file: a hanging disk blocks nobody, and dropped events are counted', async (t) => {
