@@ -1,6 +1,6 @@
 /** Garbage collection of dead containers, under DiskPressure or by age. */
 
-import type { Clock } from '../../../../src/lib/clock.ts';
+import { type Clock, fromMachineMs } from '../../../../src/lib/clock.ts';
 import { messageOf } from '../../../../src/lib/errors.ts';
 import { TimeBudget } from '../../../../src/lib/event-loop/time-budget.ts';
 import type { Logger } from '../../../../src/lib/logger.ts';
@@ -81,7 +81,11 @@ export async function removeDeadContainers(
   const timeBudget = new TimeBudget(clock);
   for (const [uid, containers] of groupByUid(found)) {
     const pod = podOf(uid);
-    if (pod) dead.push(...deadContainers(containers, pod, endedByMs));
+    const converted = containers.map((one) => ({
+      ...one,
+      createdAtMs: fromMachineMs(clock, one.createdAtMs),
+    }));
+    if (pod) dead.push(...deadContainers(converted, pod, endedByMs));
     if (timeBudget.isSpent) await timeBudget.yieldNow();
   }
   for (const id of dead) {

@@ -290,11 +290,12 @@ async function removedOf(
   found: readonly ContainerSummary[],
   pods: readonly Pod[],
   endedByMs = Number.POSITIVE_INFINITY,
+  clock = systemClock,
 ): Promise<string[]> {
   const removed: string[] = [];
   const runtime = { list: async () => found, remove: async (id: string) => void removed.push(id) };
   await removeDeadContainers(
-    { runtime, clock: systemClock, nodeName: 'node', log: silentLogger },
+    { runtime, clock, nodeName: 'node', log: silentLogger },
     (uid) => pods.find(({ metadata }) => metadata.uid === uid),
     { signal: new AbortController().signal, endedByMs },
   );
@@ -313,6 +314,15 @@ t.test('eviction: a full disk costs logs of what is over, never what tells of a 
     run('foreign', 'elsewhere', 0),
   ];
   t.same(await removedOf(found, [over, pod('busy'), pod('fresh')]), ['done', 'before', 'earlier']);
+});
+
+t.test('eviction: a machine clock that is behind makes no dead container older', async (t) => {
+  const [nowMs, behindMs] = [Date.UTC(2027, 0, 1), 86_400_000];
+  const clock = { ...systemClock, nowMs: () => nowMs, correctionMs: () => behindMs };
+  const createdAtMs = nowMs - behindMs - 1000;
+  const found = [run('before', 'busy', 0), run('latest', 'busy', 1, { createdAtMs })];
+  t.same(await removedOf(found, [pod('busy')], nowMs - 60_000, clock), []);
+  t.same(await removedOf(found, [pod('busy')], nowMs, clock), ['before']);
 });
 
 t.test('eviction: logs of what is over go by their age, where the age is known', async (t) => {
