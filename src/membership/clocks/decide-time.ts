@@ -21,7 +21,7 @@ export type Reading = {
  */
 export type Say = 'vote' | 'tie-break' | 'authority';
 
-export type Answer = Reading & { readonly say: Say };
+export type Answer = Reading & { readonly say: Say; readonly isWitness?: boolean };
 
 export type TimeDecision = {
   readonly timeMs: number;
@@ -44,8 +44,12 @@ export function decideTime(own: Reading, answers: readonly Answer[], keptMs: num
   const authority = answers.find(({ say }) => say === 'authority');
   if (authority?.agreedMs !== undefined && isClockSet(authority.agreedMs))
     return { timeMs: authority.agreedMs, basis: authority.isUnconfirmed ? 'tie' : 'majority' };
-  const voters = [own, ...answers.filter(({ say }) => say === 'vote')];
-  const agreed = voters.flatMap(({ agreedMs }) => agreedMs ?? []).filter(isClockSet);
+  const others = answers.filter(({ say }) => say === 'vote');
+  const voters = [own, ...others];
+  // A witness is not trusted with the cluster's credentials, so it must not make expired ones valid
+  // by claiming another time. Its time in use counts only if no node has one.
+  const ofNodes = timesInUse([own, ...others.filter(({ isWitness }) => !isWitness)]);
+  const agreed = ofNodes.length > 0 ? ofNodes : timesInUse(voters);
   const clocks: Reading[] = voters.filter(({ machineMs }) => isClockSet(machineMs));
   const proposed = [...clocks.map(({ machineMs }) => machineMs), ...agreed];
   for (const { say, machineMs } of answers) {
@@ -64,6 +68,10 @@ export function decideTime(own: Reading, answers: readonly Answer[], keptMs: num
   if (!hasOthers) return { timeMs: isClockSet(keptMs) ? keptMs : own.machineMs, basis: 'alone' };
   const isTie = later.machineMs - earlier.machineMs > TOLERANCE_MS;
   return { timeMs: breakTie(earlier, later, agreed).machineMs, basis: isTie ? 'tie' : 'majority' };
+}
+
+function timesInUse(readings: readonly Reading[]): number[] {
+  return readings.flatMap(({ agreedMs }) => agreedMs ?? []).filter(isClockSet);
 }
 
 /** True if at least two machines' clocks show `timeMs`. */

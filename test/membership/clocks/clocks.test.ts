@@ -141,6 +141,31 @@ t.test('clocks: the replicas name a witness or an old node whose clock is wrong'
   t.match(mixed.process('a').comparison.othersProblem(), /clock of o is 2 hours ahead/);
 });
 
+t.test('clocks: a witness cannot move the time of the only replica that runs', async (t) => {
+  const site = await Site.start({ ...TWO, w: 'witness' });
+  site.kill('b');
+  site.kill('w');
+  const witness = site.network.start('w');
+  for (const errorMs of [-HOUR_MS, HOUR_MS]) {
+    witness.serve(CLOCK_METHOD, async () => {
+      const timeMs = site.time.nowMs() + errorMs;
+      return { machineMs: timeMs, agreedMs: timeMs, isSynchronized: true };
+    });
+    void site.process('a').comparison.compare();
+    await site.run(REPORTED_MS);
+    t.same([site.errors(), site.blamed()], [{ a: 0 }, []]);
+    t.match(site.process('a').comparison.othersProblem(), /witness w is 60 minutes/);
+  }
+});
+
+t.test('clocks: a witness keeps the time for a replica that restarts alone', async (t) => {
+  const site = await Site.start({ ...TWO, w: 'witness' });
+  site.kill('b');
+  site.boot('a', -HOUR_MS);
+  await site.run(REPORTED_MS);
+  t.same([site.errors(), site.blamed()], [{ a: 0 }, ['a']]);
+});
+
 t.test('clocks: nodes of release 0.5.0 count, and get the answer that they expect', async (t) => {
   const site = await Site.start({ o: 'old', p: 'old', a: 'replica' }, { a: HOUR_MS });
   t.same(site.errors(), { a: 0 });
