@@ -51,7 +51,9 @@ export function readUsableMemory(sources: MemorySources = {}): number {
   }
 }
 
-/** A file that cannot be read sets no limit: macOS has no cgroups, and a container sees only some. */
+/**
+ * A file that cannot be read sets no limit: macOS has no cgroups, and a container sees only some.
+ */
 function read(path: string): string {
   try {
     return readFileSync(path, 'utf8');

@@ -63,8 +63,8 @@ export function canHoldStore(store: StoreReader, node: Known): boolean {
 }
 
 /**
- * Release 0.5.0 states no memory, so the capacity of its Node is used, which lacks only the limit of
- * a cgroup. Returns Infinity if that is unknown too.
+ * Release 0.5.0 states no memory, so the capacity of its Node is used, which lacks only the limit
+ * of a cgroup. Returns Infinity if that is unknown too.
  */
 function memoryBytesOf(store: StoreReader, { node, memoryMib }: Known): number {
   if (memoryMib !== undefined) return memoryMib * 1024 ** 2;

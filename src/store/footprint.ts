@@ -21,7 +21,9 @@ export const PODS_PREFIX = '/core/pods/';
 const MIB = 1024 ** 2;
 /** The memory for one byte of text. The excess is the gaps that the allocator leaves. */
 const TEXT_FACTOR = 1.25;
-/** The memory for an object besides its text: its key, its version, and its buffer's bookkeeping. */
+/**
+ * The memory for an object besides its text: its key, its version, and its buffer's bookkeeping.
+ */
 const OBJECT_BYTES = 1024;
 /** The further memory for a pod, in the indexes and queues of the scheduler and the controllers. */
 const POD_BYTES = 8 * 1024;

@@ -39,7 +39,9 @@ const RESERVE_SHARES = { upkeep: 0.05, recovery: 0.25 } as const satisfies Parti
  * more was filled in another way: it has caught up, or a member has a larger quota.
  */
 const FOREIGN_GROWTH_SHARE = RESERVE_SHARES.recovery + 0.05;
-/** A setting cannot fit if the objects could take this many times their room: half of what is free. */
+/**
+ * A setting cannot fit if the objects could take this many times their room: half of what is free.
+ */
 const ROOMS_MAX = 2;
 const UNLIMITED: ReplicaMemory = { node: '', memoryBytes: Number.POSITIVE_INFINITY };
 

@@ -116,8 +116,8 @@ export type StoreView = {
 export type StoreUsage = {
   readonly objects: number;
   /**
-   * Text and keys of all objects, which the setting storeQuotaMib limits. Equal on every member at the same
-   * revision.
+   * Text and keys of all objects, which the setting storeQuotaMib limits. Equal on every member at
+   * the same revision.
    */
   readonly bytes: number;
   readonly historyEvents: number;

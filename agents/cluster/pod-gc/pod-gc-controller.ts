@@ -27,7 +27,9 @@ export type PodGcOptions = {
 type Surplus = { sinceMs: number | undefined };
 
 const NAME = 'pod-gc';
-/** The index of finished pods, its only value, and their key in the queue. No node has this name. */
+/**
+ * The index of finished pods, its only value, and their key in the queue. No node has this name.
+ */
 const FINISHED = 'pod-gc/finished';
 const FINISHED_PHASES = ['Succeeded', 'Failed'];
 /** A surplus of finished pods is collected after this time, so that one round serves many pods. */

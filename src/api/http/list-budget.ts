@@ -27,8 +27,9 @@ const BYTES_MAX = 128 * 1024 * 1024;
 /** A list holds one piece, and TLS holds the encrypted copy of that piece. */
 const SHORT_LIST_BYTES = 2 * PIECE_BYTES;
 /**
- * A long list also fills the kernel's send buffer, and leaves garbage. This charge lets a dozen lists
- * run on a board. With many more, they share its processor until all of them miss their deadline.
+ * A long list also fills the kernel's send buffer, and leaves garbage. This charge lets a dozen
+ * lists run on a board. With many more, they share its processor until all of them miss their
+ * deadline.
  */
 const LONG_LIST_BYTES = 1024 * 1024;
 /** The references to an object in the list as read, and in the list as filtered. */

@@ -79,8 +79,9 @@ export class LostPods {
   }
 
   /**
-   * A pod is counted when it begins to end, and again when it is gone, because a ReplicaSet replaces
-   * a pod at the first moment and a StatefulSet at the second, which may be after a restart.
+   * A pod is counted when it begins to end, and again when it is gone, because a ReplicaSet
+   * replaces a pod at the first moment and a StatefulSet at the second, which may be after a
+   * restart.
    */
   #observe({ type, object, previous }: StoreEvent): void {
     const pod = object.object as Pod;

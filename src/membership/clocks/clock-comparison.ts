@@ -147,7 +147,9 @@ export class ClockComparison {
     await this.#ask(peer, CLOCK_METHOD, { hasChanged: true });
   }
 
-  /** The wrong clocks of machines that cannot report them: witnesses, and nodes of release 0.5.0. */
+  /**
+   * The wrong clocks of machines that cannot report them: witnesses, and nodes of release 0.5.0.
+   */
   othersProblem(): string | undefined {
     return this.#reported.others;
   }

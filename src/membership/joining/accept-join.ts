@@ -72,9 +72,9 @@ export type AcceptComponents = GrantComponents & {
 
 /**
  * Admits a node that has proven its token: as a replica while the cluster has too few and the node
- * has the memory for the store, otherwise as a worker. If the name is taken, a node with a token for
- * replicas replaces a dead node of that name on the same machine; in all other cases this throws
- * not-admitted with the remedy. Also admits witnesses.
+ * has the memory for the store, otherwise as a worker. If the name is taken, a node with a token
+ * for replicas replaces a dead node of that name on the same machine; in all other cases this
+ * throws not-admitted with the remedy. Also admits witnesses.
  */
 export async function acceptJoin(
   components: AcceptComponents,

@@ -129,7 +129,8 @@ function isPastDeadline(step: LifecycleStep): boolean {
   const { pod, startedAtMs, clockDoubt } = step.record;
   const seconds = pod.spec.activeDeadlineSeconds;
   if (seconds === undefined) return false;
-  // A time in the future is never due, but wakes the pod, which then sees whether the doubt is over.
+  // A time in the future is never due, but wakes the pod, which then sees whether the doubt is
+  // over.
   return step.isDue(
     clockDoubt ? step.nowMs + DOUBT_CHECK_MS : startedAtMs + Number(seconds) * 1000,
   );

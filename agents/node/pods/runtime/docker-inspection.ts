@@ -12,8 +12,8 @@ export function stateOf(state: string): RuntimeContainerState {
 }
 
 /**
- * From the response to GET /containers/{id}/json. The start and the end are converted to the time of
- * `clock`. The creation time is not, since it orders containers and their log entries.
+ * From the response to GET /containers/{id}/json. The start and the end are converted to the time
+ * of `clock`. The creation time is not, since it orders containers and their log entries.
  */
 export function inspectionOf(info: Docker.ContainerInspectInfo, clock: Clock): ContainerInspection {
   const { State, Config, HostConfig } = info;
