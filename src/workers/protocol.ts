@@ -124,8 +124,8 @@ export type CallAnswer = { readonly batch: number } & (
 export type StatusQuestion = { readonly check: true };
 
 /**
- * The home's `skein status` report, and its wall time for workers of release 0.5.0. The report lists
- * other workers only in answer to a `StatusQuestion`.
+ * The home's `skein status` report, and its wall time for workers of release 0.5.0. The report
+ * lists other workers only in answer to a `StatusQuestion`.
  */
 export type WorkerStatus = { readonly report: NodeStatusReport; readonly nowMs: number };
 
