@@ -105,3 +105,20 @@ t.test('full store: traffic and leases follow a pod that has moved', async (t) =
   const spec = { holderIdentity: 'the-new-pod' };
   t.match(await patch(['coordination.k8s.io/leases', 'default', 'operator'], { spec }), { spec });
 });
+
+t.test('full store: a pod that is deleted without a grace period is replaced', async (t) => {
+  const { createAs, remove } = await overQuota();
+  await remove('pods', 'web-1', { gracePeriodSeconds: 0 });
+  t.match(await createAs(CONTROLLER, 'pods', pod('web-2', 'web')), { code: 201 });
+});
+
+t.test("full store: a finalizer's holder may record its progress", async (t) => {
+  const { grow, remove, patch } = await overQuota();
+  const note = (text: string) =>
+    patch(['configmaps', 'default', 'held'], { data: { progress: text } });
+  t.match(await failing(note('x'.repeat(100))), FULL, 'before the deletion');
+  await remove('configmaps', 'held');
+  t.ok(await note('x'.repeat(100)));
+  await grow(CONTROLLER);
+  t.match(await failing(note('x'.repeat(1000))), FULL, 'but only within the reserve');
+});

@@ -26,6 +26,8 @@ async function start(t: Test, terminatedPodThreshold: number) {
   const add = async (name: string, phase: string, finalizers: string[] = []) => {
     const wanted = pod(name, { nodeName: 'n1' });
     wanted.metadata.finalizers = finalizers;
+    // The name of a finished phase elsewhere in a pod must not make the pod count as finished.
+    wanted.metadata.labels = { result: 'Failed' };
     const made = await cluster.client.create('Pod', wanted);
     await cluster.client.updateStatus('Pod', { ...made, status: { phase } } as Pod);
   };
