@@ -20,13 +20,13 @@ const WITHOUT_JSON = {
   'makes a change, and another command reports the state': `backup run, fleet accept, fleet access,
     fleet announce, fleet apply, fleet hold, fleet join, fleet kubeconfig, fleet leave, fleet pause,
     fleet release, fleet resume, fleet revoke, fleet rotate hub, fleet rotate site,
-    fleet token withdraw, fleet undo, fleet upgrade, image load, image remove, lab clock, lab cut,
-    lab delay, lab disk, lab down, lab heal, lab hollow, lab hollow cut, lab hollow heal,
-    lab hollow kill, lab hollow start, lab isolate, lab kill, lab load-image, lab pause,
-    lab readdress, lab resume, lab start, lab stop, lab up, network add-family, network add-range,
-    remove, reset, rotate, sandbox kill, sandbox start, token revoke, token rotate-key, uninstall,
-    upgrade, upgrade keys add, upgrade keys remove, volume undelete, witness add, witness leave,
-    witness trust`,
+    fleet token withdraw, fleet undo, fleet upgrade, image load, image remove, lab clock, lab cpu,
+    lab cut, lab delay, lab disk, lab down, lab exhaust-descriptors, lab heal, lab hollow,
+    lab hollow cut, lab hollow heal, lab hollow kill, lab hollow start, lab isolate, lab kill,
+    lab load-image, lab mtu, lab pause, lab readdress, lab resume, lab stall, lab start, lab stop,
+    lab up, network add-family, network add-range, remove, reset, rotate, sandbox kill,
+    sandbox start, token revoke, token rotate-key, uninstall, upgrade, upgrade keys add,
+    upgrade keys remove, volume undelete, witness add, witness leave, witness trust`,
 };
 
 /** The commands without `--kubeconfig`, by the reason; apart from those of labs and sandboxes. */

@@ -132,6 +132,26 @@ export const TESTING_HELP: HelpTable = {
     argumentNames: ['nodes'],
     examples: { 'Let a node go on': 'sudo skein lab resume node1' },
   },
+  'lab stall': {
+    summary: 'stop the main thread of a Skein process',
+    group: 'Inject faults',
+    argumentNames: ['nodes'],
+    examples: { 'Stall the leader, whose consensus thread goes on': 'sudo skein lab stall leader' },
+  },
+  'lab cpu': {
+    summary: 'limit a Skein process to a share of one core',
+    group: 'Inject faults',
+    argumentNames: ['nodes'],
+    examples: { 'Leave the leader 3% of a core': 'sudo skein lab cpu leader 3' },
+  },
+  'lab exhaust-descriptors': {
+    summary: 'leave a Skein process no free file descriptor',
+    group: 'Inject faults',
+    argumentNames: ['nodes'],
+    examples: {
+      'Keep a node from opening files and connections': 'sudo skein lab exhaust-descriptors node2',
+    },
+  },
   'lab disk': {
     summary: "break or repair a host's disk",
     group: 'Inject faults',
@@ -168,6 +188,12 @@ export const TESTING_HELP: HelpTable = {
       'Add 100 ms each way, and lose 2% of the frames':
         'sudo skein lab delay node1 node2 100 --loss 2',
     },
+  },
+  'lab mtu': {
+    summary: "make a host's link lose large packets",
+    group: 'Inject faults',
+    argumentNames: ['nodes'],
+    examples: { "Drop a node's packets of over 1200 bytes": 'sudo skein lab mtu node2 1200' },
   },
   'lab readdress': {
     summary: 'give a host another address',
