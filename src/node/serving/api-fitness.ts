@@ -35,10 +35,11 @@ export function isCurrent({
   consensus,
   evidence,
 }: Pick<FitnessComponents, 'consensus' | 'evidence'>): boolean {
-  const { leader, role, confState } = consensus.status();
+  const { leader, role } = consensus.status();
   if (leader === undefined) return false;
-  // The state of the only voter is never behind, however slow its disk is.
-  if (role === 'leader' && confState.voters.length === 1) return true;
+  // A leader hands over if another voter has a better disk. If it still leads, no replica has a
+  // newer state. So one replica keeps its clients and the API address even if all disks are slow.
+  if (role === 'leader') return true;
   const isOutdated = evidence.symptoms().some(({ part }) => part === 'cluster-state');
   return !isOutdated && consensus.diskSilence() === undefined;
 }

@@ -10,7 +10,7 @@ import { VirtualClock } from '../../support/virtual-clock.ts';
  * evidence of an outdated state. Returns a letter for each second: `+` is fit as the listeners know
  * it, `-` is unfit, `S` sheds its clients.
  */
-function play(seconds: string, { role = 'follower', voters = ['a', 'b', 'c'] } = {}): string {
+function play(seconds: string, role = 'follower'): string {
   const clock = new VirtualClock();
   let [now, known, hasShed] = ['.', '-', false];
   const consensus = {
@@ -18,7 +18,6 @@ function play(seconds: string, { role = 'follower', voters = ['a', 'b', 'c'] } =
       ({
         leader: now === 'L' ? undefined : 'a',
         role,
-        confState: { voters },
       }) as unknown as ConsensusStatus,
     diskSilence: () => diskSilence(now === 'D' ? 60_000 : 0),
   };
@@ -52,7 +51,6 @@ for (const [claim, seconds, expected] of [
   t.test(`api-fitness: ${claim}`, async (t) => t.equal(play(seconds), expected));
 }
 
-t.test('api-fitness: the only voter keeps its clients while its disk hangs', async (t) => {
-  t.equal(play('......DDDDD', { role: 'leader', voters: ['a'] }), '---++++++++');
-  t.equal(play('......DDDDD', { role: 'follower', voters: ['a'] }), '---+++++-S-', 'not a learner');
+t.test('api-fitness: the leader keeps its clients while its disk hangs', async (t) => {
+  t.equal(play('......DDDDD', 'leader'), '---++++++++');
 });
