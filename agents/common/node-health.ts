@@ -23,7 +23,6 @@ export const IMPAIRED_REASONS = {
   link: 'LinkFault',
   presence: 'Flapping',
   processor: 'ProcessorStarved',
-  memory: 'MemoryShort',
   clock: 'ClockWrong',
 } as const satisfies Record<NodePart, string>;
 

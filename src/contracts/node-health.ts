@@ -11,7 +11,6 @@ export const NODE_PARTS = [
   'service-rules',
   'presence',
   'processor',
-  'memory',
   'clock',
 ] as const;
 

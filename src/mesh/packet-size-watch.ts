@@ -7,7 +7,8 @@
  * node whose links are stable sends nothing.
  *
  * The test sends a small and a large echo request to a few peers. Either end may have the wrong
- * MTU, so this node blames itself only if large packets fail with two peers and pass with none.
+ * MTU, so this node blames itself only if it has tested two peers, a large packet was lost
+ * where a small one arrived, and no large packet passed.
  */
 
 import type { Evidence } from '../contracts/node-health.ts';

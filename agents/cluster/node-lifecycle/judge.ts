@@ -77,7 +77,6 @@ const DELAYS_MS: Readonly<Record<NodePart, Partial<Record<Step, number>>>> = {
   'service-rules': { closed: 0 },
   presence: { closed: 0 },
   processor: { named: 0 },
-  memory: { named: 0 },
   clock: { named: 0 },
 };
 

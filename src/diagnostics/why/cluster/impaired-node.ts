@@ -59,11 +59,6 @@ const PARTS: Readonly<Record<NodePart, Advice>> = {
     advice: "find the busiest processes, and check the CPU limit of Skein's service",
     command: 'ps -eo pcpu,pid,comm --sort=-pcpu',
   },
-  memory: {
-    state: 'is short of memory',
-    advice: 'find the largest processes, or add memory',
-    command: 'ps -eo rss,pid,comm --sort=-rss',
-  },
   clock: {
     state: 'has a wrong clock',
     advice: 'set the clock, and turn on time synchronization',

@@ -40,7 +40,6 @@ t.test('judge: each part has its steps', async (t) => {
     link: 'closed@0 out@5',
     presence: 'closed@0',
     processor: 'named@0',
-    memory: 'named@0',
     clock: 'named@0',
   });
 });
