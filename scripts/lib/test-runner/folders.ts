@@ -43,6 +43,7 @@ export const FOLDERS: Readonly<Record<string, readonly string[]>> = {
   'src/diagnostics/traffic/': labs('traffic', 'reference-site-told'),
   'src/diagnostics/why/': labs('applications', 'console'),
   'src/diagnostics/why/network/probed/': labs('traffic'),
+  'src/health/': labs('half-broken', 'disk'),
   'src/lab/hollow/': labs('hollow'),
   'src/host/': [...EVERY_LAB, 'test/cli/'],
   'src/host/doctor/': [...COMMANDS, ...INSTALLED],
@@ -76,7 +77,13 @@ export const FOLDERS: Readonly<Record<string, readonly string[]>> = {
   'agents/cluster/gateway-definitions/': labs('ingress', 'ecosystem', 'charts'),
   'agents/cluster/ingress/': labs('ingress'),
   'agents/cluster/load-balancer/': labs('network', 'ingress', 'site'),
-  'agents/cluster/node-lifecycle/': labs('failover', 'autonomy', 'conformance-node', 'chaos'),
+  'agents/cluster/node-lifecycle/': labs(
+    'half-broken',
+    'failover',
+    'autonomy',
+    'conformance-node',
+    'chaos',
+  ),
   'agents/cluster/persistent-volumes/': VOLUMES,
 
   'agents/node/': EVERY_LAB,
