@@ -25,7 +25,14 @@ import type { NodeAgentContext } from '../common/node-agent.ts';
 import { waitForReplica } from '../common/replica.ts';
 import { type SyncQueue, syncQueue } from '../common/sync-queue.ts';
 import { followOwnVerdict, type VerdictSources } from './own-verdict.ts';
-import { type Announcement, announcementsOf, apiAnnouncement, penaltyOf } from './plan.ts';
+import {
+  type Announcement,
+  announcementsOf,
+  apiAnnouncement,
+  PRIORITY_MIN,
+  penaltyOf,
+} from './plan.ts';
+import { followStanding, type Standing } from './step-aside.ts';
 import type { VirtualRouters } from './virtual-routers.ts';
 
 export type AnnouncerPorts = {
@@ -74,6 +81,7 @@ export class Announcer {
   readonly #settings: AnnouncerSettings;
   readonly #addresses: SyncQueue;
   readonly #isToldOut: () => boolean;
+  readonly #standing: () => Standing;
   /**
    * Where the informers' data comes from. `stored` means that they have not synced in time, and
    * show the node's local copy of the objects, whose age is unknown.
@@ -92,6 +100,7 @@ export class Announcer {
     this.#addresses = syncQueue(deps, { name: 'announcer-addresses', run: () => this.#announce() });
     const changed = () => this.#addresses.request();
     this.#isToldOut = followOwnVerdict(deps, deps.verdicts, changed);
+    this.#standing = followStanding(deps, deps.verdicts.evidence, changed);
     deps.reconcile({
       name: 'announcer',
       watches: [
@@ -162,7 +171,8 @@ export class Announcer {
     const ofLeader = new Set(split?.kind === 'cut-off' ? split.addresses : []);
     const isOurs = ({ address }: Announcement) => !ofLeader.has(address);
     const node = this.#node();
-    const isOut = this.#isToldOut() || isOutOfService(node);
+    const standing = this.#standing();
+    const isOut = standing === 'withdrawn' || this.#isToldOut() || isOutOfService(node);
     const api = isOut && this.#hasReadyReplica() ? undefined : this.#api;
     this.#track(api && isOurs(api) ? api.address : undefined);
     if (this.#source === 'none' || node === undefined) {
@@ -190,7 +200,8 @@ export class Announcer {
       : await this.#deps.answeredByOthers(ours.map(({ address }) => address));
     const free = ours.filter(({ address }) => !taken.includes(address));
     const contested = split?.kind === 'leading' && ({ isContested: true } as const);
-    await this.#syncRouters(free.map((one) => ({ ...one, ...contested })));
+    const last = standing === 'last' && { priority: PRIORITY_MIN };
+    await this.#syncRouters(free.map((one) => ({ ...one, ...contested, ...last })));
     if (!isSynced && ours.length > 0)
       return { kind: 'again', afterMs: backoffMs(0, PROBE_PAUSE, this.#deps.random) };
     return services.length + ofApi.length > 0 ? RESYNC : DONE;

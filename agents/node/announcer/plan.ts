@@ -44,6 +44,7 @@ export type PlanView = {
 
 /** Priority 255 is avoided: with it, a VRRP router takes the address from the current owner. */
 const PRIORITY_MAX = 254;
+export const PRIORITY_MIN = 1;
 const API_PRIORITIES = 61;
 /** Device names that need no quoting in keepalived's configuration or in names of chains. */
 const PLAIN_NAME = /^[\w.-]+$/;
@@ -78,7 +79,9 @@ export function announcementsOf(services: readonly Service[], view: PlanView): A
       // A worker knows few labels of other nodes, so it may wrongly conclude that the pool's
       // selector matches no better node. A last-resort node therefore also gets the lowest
       // priority.
-      priority: isLastResort(view.node) ? 1 : 1 + (crc32(`${name} ${address}`) % PRIORITY_MAX),
+      priority: isLastResort(view.node)
+        ? PRIORITY_MIN
+        : PRIORITY_MIN + (crc32(`${name} ${address}`) % PRIORITY_MAX),
     };
   });
 }

@@ -169,6 +169,7 @@ export async function start(t: Test, apiAddress?: ApiAddress) {
     cluster,
     client,
     announced,
+    priorities: () => lists['a']?.map(({ priority }) => priority),
     opened,
     tracked,
     failures,

@@ -151,3 +151,21 @@ t.test('announcer: a node with an outdated state asks another for its verdict', 
   await cluster.pass(2500);
   t.strictSame(held(), { announced: [FIRST, API], tracked: API }, 'nor is an outdated one');
 });
+
+t.test('announcer: a node whose link loses large packets steps aside once', async (t) => {
+  const { cluster, held, priorities, evidence } = await setUp(t);
+  const usual = priorities();
+  evidence.get('a')?.note('link', 'large packets are lost');
+  await cluster.pass(2500);
+  t.strictSame(held(), { announced: [], tracked: undefined });
+  await cluster.pass(1000);
+  t.strictSame(
+    held(),
+    { announced: [FIRST, API], tracked: API },
+    'in case no other node took them',
+  );
+  t.strictSame(priorities(), [1, 1]);
+  evidence.get('a')?.note('link', undefined);
+  await cluster.pass(100);
+  t.strictSame(priorities(), usual);
+});
