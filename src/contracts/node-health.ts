@@ -6,11 +6,11 @@ export const NODE_PARTS = [
   'disk',
   'runtime',
   'link',
+  'processor',
   'sandbox',
   'cluster-state',
   'service-rules',
   'presence',
-  'processor',
   'clock',
 ] as const;
 

@@ -34,6 +34,11 @@ export function observeLosses(
   return { lostMs, backMs: undefined, stoppedAt };
 }
 
+/** Forgets the losses so far. A known fault, such as a broken link, has explained them. */
+export function excused(losses: Losses | undefined): Losses | undefined {
+  return losses && { ...losses, lostMs: [] };
+}
+
 /** True while a node that was lost often has not yet stayed for long enough. */
 export function isFlapping(losses: Losses | undefined, nowMs: number): boolean {
   const { lostMs = [], backMs = nowMs } = losses ?? {};

@@ -11,8 +11,16 @@ import {
   isClosed,
   isOutOfService,
 } from '../../common/node-health.ts';
-import { isFlapping, type Losses, observeLosses } from './flapping.ts';
-import { HEALTHY, type Health, isBroken, judge, type ObservedSymptom, resumed } from './judge.ts';
+import { excused, isFlapping, type Losses, observeLosses } from './flapping.ts';
+import {
+  HEALTHY,
+  type Health,
+  isAtLeast,
+  isBroken,
+  judge,
+  type ObservedSymptom,
+  resumed,
+} from './judge.ts';
 import type { ReportedReadiness } from './protocol.ts';
 import type { HeartbeatTracker } from './tracker.ts';
 
@@ -63,7 +71,9 @@ export class HealthRecords {
       const { name } = node.metadata;
       const before = this.#records.get(name) ?? healthOn(node, nowMs);
       const sighting = this.#sightingOf(name, nowMs);
-      const losses = observeLosses(this.#losses.get(name), node, { state: sighting.state, nowMs });
+      const all = observeLosses(this.#losses.get(name), node, { state: sighting.state, nowMs });
+      const isExplained = isAtLeast(before.step, 'closed') && before.cause?.part !== FLAPPING.part;
+      const losses = isExplained ? excused(all) : all;
       const symptoms = symptomsOf(sighting, before, isFlapping(losses, nowMs));
       const parts = symptoms?.map(({ part }) => part);
       const broken = isBroken(parts ?? NODE_PARTS.filter((part) => part in before.sinceMs));

@@ -76,7 +76,7 @@ const DELAYS_MS: Readonly<Record<NodePart, Partial<Record<Step, number>>>> = {
   'cluster-state': { closed: CATCH_UP_MS, out: CATCH_UP_MS + OUT_MS },
   'service-rules': { closed: 0 },
   presence: { closed: 0 },
-  processor: { named: 0 },
+  processor: { closed: 0 },
   clock: { named: 0 },
 };
 

@@ -135,6 +135,19 @@ t.test('half-broken node: a link that comes and goes makes its node unreachable'
   await cluster.until('back', () => state('n1') === 'True', 500);
 });
 
+t.test('half-broken node: losses during a known fault do not count as flapping', async (t) => {
+  const { cluster, presences, state } = await start(t);
+  for (let round = 0; round < 3; round++) {
+    for (const presence of [broken('link'), { kind: 'lost' } as const]) {
+      presences.set(presence, 'n1');
+      await cluster.pass(1000);
+    }
+  }
+  presences.set(WORKING, 'n1');
+  await cluster.pass(500);
+  t.equal(state('n1'), 'True');
+});
+
 t.test('half-broken node: a pod that names the node is moved once, not in a loop', async (t) => {
   const { cluster, nodes, presences, deploy } = await start(t);
   nodes.kill('n1');

@@ -39,7 +39,7 @@ t.test('judge: each part has its steps', async (t) => {
     'service-rules': 'closed@0',
     link: 'closed@0 out@5',
     presence: 'closed@0',
-    processor: 'named@0',
+    processor: 'closed@0',
     clock: 'named@0',
   });
 });
