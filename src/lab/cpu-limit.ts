@@ -1,6 +1,7 @@
 /** Limits a process of a host to a share of one core, with the CPU quota of a cgroup. */
 
 import { mkdir, readFile, writeFile } from 'node:fs/promises';
+import { getPriority } from 'node:os';
 import { isAlive, type ProcessId } from '../faults/signals.ts';
 import { SkeinError } from '../lib/errors.ts';
 import { exists } from '../lib/missing-files.ts';
@@ -9,6 +10,8 @@ const CGROUPS = '/sys/fs/cgroup';
 const PERIOD_US = 100_000;
 /** The kernel's smallest quota is 1 ms in a period. */
 const PERCENT_MIN = 1;
+/** The scheduler's weight at nice 0, and the factor by which each step of nice lowers it. */
+const WEIGHT = { usual: 1024, step: 1.25 };
 
 /** Where a cgroup keeps its quota, and the word that stands for no quota. */
 type Quota = { readonly directory: string; readonly file: string; readonly none: string };
@@ -26,6 +29,7 @@ export async function limitCpu(group: string, id: ProcessId, percent: number): P
   if (await isUnified()) await writeFile(`${CGROUPS}/cgroup.subtree_control`, '+cpu');
   await mkdir(directory, { recursive: true });
   await writeFile(file, String(Math.round((PERIOD_US * percent) / 100)));
+  await keepWeight(directory, getPriority(id.pid));
   await writeFile(`${directory}/cgroup.procs`, String(id.pid));
 }
 
@@ -46,6 +50,16 @@ export async function cpuLimitOf(
   if (!members.includes(String(id?.pid)) || !(await isAlive(id))) return undefined;
   const quotaUs = Number.parseInt(await read(file), 10);
   return quotaUs > 0 ? (quotaUs * 100) / PERIOD_US : undefined;
+}
+
+/**
+ * A nice value counts only within a cgroup. The cgroup gets the same weight, since the process would
+ * otherwise compete with a third of its usual weight, even after the limit has been lifted.
+ */
+async function keepWeight(directory: string, nice: number): Promise<void> {
+  if (await isUnified()) return writeFile(`${directory}/cpu.weight.nice`, String(nice));
+  const shares = Math.round(WEIGHT.usual / WEIGHT.step ** nice);
+  return writeFile(`${directory}/cpu.shares`, String(shares));
 }
 
 const isUnified = (): Promise<boolean> => exists(`${CGROUPS}/cgroup.controllers`);
