@@ -6,7 +6,7 @@
 
 import type { OwnApi } from '../../../agents/node/common/members.ts';
 import type { Consensus } from '../../consensus/types.ts';
-import type { Evidence } from '../../contracts/node-health.ts';
+import type { Evidence, NodePart } from '../../contracts/node-health.ts';
 import type { Clock, Timer } from '../../lib/clock.ts';
 import type { Logger } from '../../lib/logger.ts';
 
@@ -26,6 +26,8 @@ const WINDOW = 6;
 const OUTDATED_MAX = 3;
 /** Clients that come back to an unfit API are sent away again after this many samples. */
 const SHED_SAMPLES = 5;
+/** A starved replica applies the log many seconds late, although it catches up now and then. */
+const OUTDATING_PARTS: readonly NodePart[] = ['cluster-state', 'processor'];
 
 /**
  * True if this replica follows the cluster's state. The node's evidence confirms an outdated state
@@ -40,7 +42,7 @@ export function isCurrent({
   // A leader hands over if another voter has a better disk. If it still leads, no replica has a
   // newer state. So one replica keeps its clients and the API address even if all disks are slow.
   if (role === 'leader') return true;
-  const isOutdated = evidence.symptoms().some(({ part }) => part === 'cluster-state');
+  const isOutdated = evidence.symptoms().some(({ part }) => OUTDATING_PARTS.includes(part));
   return !isOutdated && consensus.diskSilence() === undefined;
 }
 

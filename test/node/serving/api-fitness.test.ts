@@ -7,8 +7,8 @@ import { VirtualClock } from '../../support/virtual-clock.ts';
 
 /**
  * Plays one second for each letter: `.` is healthy, `L` has no leader, `D` has a hung disk, `O` has
- * evidence of an outdated state. Returns a letter for each second: `+` is fit as the listeners know
- * it, `-` is unfit, `S` sheds its clients.
+ * evidence of an outdated state, `P` is starved of processor time. Returns a letter for each
+ * second: `+` is fit as the listeners know it, `-` is unfit, `S` sheds its clients.
  */
 function play(seconds: string, role = 'follower'): string {
   const clock = new VirtualClock();
@@ -21,8 +21,9 @@ function play(seconds: string, role = 'follower'): string {
       }) as unknown as ConsensusStatus,
     diskSilence: () => diskSilence(now === 'D' ? 60_000 : 0),
   };
-  const symptom = { part: 'cluster-state', kind: 'hung', detail: '' } as const;
-  const evidence = { symptoms: () => (now === 'O' ? [symptom] : []) };
+  const symptom = () =>
+    ({ part: now === 'P' ? 'processor' : 'cluster-state', kind: 'hung', detail: '' }) as const;
+  const evidence = { symptoms: () => ('OP'.includes(now) ? [symptom()] : []) };
   const fitness = new ApiFitness({ consensus, evidence, clock, log: silentLogger });
   fitness.follow(() => {
     known = fitness.isFit() ? '+' : '-';
@@ -45,6 +46,7 @@ for (const [claim, seconds, expected] of [
     '---+++++-S----S----++',
   ],
   ['clients leave a replica whose state is outdated', '......OOOOO', '---+++++-S-'],
+  ['clients leave a starved replica', '......PPPPP', '---+++++-S-'],
   ['clients leave a replica whose disk hangs', '......DDDDD', '---+++++-S-'],
   ['clients leave a replica that keeps losing its leader', '......L.L.L.L.L.', '---+++++++--S---'],
 ] as const) {
