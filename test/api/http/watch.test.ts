@@ -1,36 +1,15 @@
 /** Watches over HTTPS: frames, shapes, bookmarks, and clients that do not read. */
 
-import type { IncomingMessage } from 'node:http';
-import { createInterface } from 'node:readline';
-import { text } from 'node:stream/consumers';
-import t, { type Test } from 'tap';
+import t from 'tap';
 import { REPLICATED_VOLUME_KIND } from '../../../src/resources/storage/replicated/definition.ts';
 import { COPIES_ANNOTATION } from '../../../src/resources/storage/replicated/summary.ts';
 import { volume } from '../../agents/cluster/persistent-volumes/objects.ts';
 import { replicatedVolume } from '../../agents/cluster/volume-definitions/volumes.ts';
 import type { Loose } from '../verbs/harness.ts';
-import { type Harness, startServer } from './harness.ts';
-import { http2Client } from './http2-client.ts';
+import { startServer } from './harness.ts';
+import { watch } from './watch-client.ts';
 
 const CM = '/api/v1/namespaces/default/configmaps';
-
-type Frame = { type: string; object: Record<string, never> };
-
-/** The frames of a watch, one at a time. */
-async function watch(t: Test, server: Harness, path: string, accept = 'application/json') {
-  const response: IncomingMessage = await server.open(path, { headers: { accept } });
-  t.teardown(() => response.destroy());
-  response.on('error', () => undefined);
-  const lines = createInterface({ input: response })[Symbol.asyncIterator]();
-  return {
-    response,
-    // biome-ignore lint/suspicious/noExplicitAny: tests look into arbitrary frames
-    async next(): Promise<any> {
-      const { value, done } = await lines.next();
-      return done ? undefined : (JSON.parse(value) as Frame);
-    },
-  };
-}
 
 t.test('watch: initial objects, then changes', async (t) => {
   const server = await startServer(t);
@@ -182,42 +161,3 @@ t.test('watch: stopping the server ends every watch', async (t) => {
   await server.close();
   t.equal(await watcher.next(), undefined);
 });
-
-t.test('watch: a server that sheds its clients ends their watches and connections', async (t) => {
-  const server = await startServer(t);
-  await server.createNamespace();
-  const path = `${CM}?watch=1`;
-  const watcher = await watch(t, server, path);
-  const idle = await server.open(CM);
-  const sockets = [watcher.response.socket, idle.socket];
-  await text(idle);
-  const { certificatePem: cert, keyPem: key } = server.admin;
-  const http2 = http2Client(server.url, { ca: server.authority.certificatePem, cert, key });
-  t.teardown(() => http2.session.destroy());
-  const events = text(await http2.open({ method: 'GET', path, headers: {} }));
-
-  server.shed();
-  t.equal(await watcher.next(), undefined);
-  t.equal(await events, '', 'without an error, so that the client resumes the watch');
-  await server.until(() => http2.session.destroyed && sockets.every(({ destroyed }) => destroyed));
-
-  const next = await watch(t, server, path);
-  await server.create(CM, { metadata: { name: 'a' } });
-  t.match(await next.next(), { type: 'ADDED' }, 'a client that comes back is served');
-});
-
-t.test(
-  'watch: a request that is in progress at a shed is told that its connection closes',
-  async (t) => {
-    const server: Harness = await startServer(t, {
-      wrap: (verbs) => ({
-        ...verbs,
-        list(...call) {
-          server.shed();
-          return verbs.list(...call);
-        },
-      }),
-    });
-    t.match(await server.ask(CM), { code: 200, headers: { connection: 'close' } });
-  },
-);

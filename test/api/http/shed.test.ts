@@ -1,0 +1,48 @@
+/** A server that sends its clients to other replicas, over HTTP/1.1 and HTTP/2. */
+
+import { text } from 'node:stream/consumers';
+import t from 'tap';
+import { type Harness, startServer } from './harness.ts';
+import { http2Client } from './http2-client.ts';
+import { watch } from './watch-client.ts';
+
+const CM = '/api/v1/namespaces/default/configmaps';
+
+t.test('shed: a server that sheds its clients ends their watches and connections', async (t) => {
+  const server = await startServer(t);
+  await server.createNamespace();
+  const path = `${CM}?watch=1`;
+  const watcher = await watch(t, server, path);
+  const idle = await server.open(CM);
+  const sockets = [watcher.response.socket, idle.socket];
+  await text(idle);
+  const { certificatePem: cert, keyPem: key } = server.admin;
+  const http2 = http2Client(server.url, { ca: server.authority.certificatePem, cert, key });
+  t.teardown(() => http2.session.destroy());
+  const events = text(await http2.open({ method: 'GET', path, headers: {} }));
+
+  server.shed();
+  t.equal(await watcher.next(), undefined);
+  t.equal(await events, '', 'without an error, so that the client resumes the watch');
+  await server.until(() => http2.session.destroyed && sockets.every(({ destroyed }) => destroyed));
+
+  const next = await watch(t, server, path);
+  await server.create(CM, { metadata: { name: 'a' } });
+  t.match(await next.next(), { type: 'ADDED' }, 'a client that comes back is served');
+});
+
+t.test(
+  'shed: a request that is in progress at a shed is told that its connection closes',
+  async (t) => {
+    const server: Harness = await startServer(t, {
+      wrap: (verbs) => ({
+        ...verbs,
+        list(...call) {
+          server.shed();
+          return verbs.list(...call);
+        },
+      }),
+    });
+    t.match(await server.ask(CM), { code: 200, headers: { connection: 'close' } });
+  },
+);
