@@ -18,6 +18,7 @@ const OPEN = [
   '/skein/worker/session/1',
   'worker.call',
   'worker.chaos-stop',
+  'worker.clock',
   'worker.confirm-term',
   'worker.images.find',
   'worker.leave',
