@@ -279,8 +279,11 @@ export class Uplink {
     mesh
       .request(session.home, PING_METHOD, null, { deadlineMs: PING_DEADLINE_MS })
       .catch((error: unknown) => {
-        const isLinked = mesh.peers().some((one) => one.peer === session.home && one.connected);
-        if (isLinked && hasCode(error, 'deadline-exceeded')) this.#unanswered = session;
+        // The mesh stops after the uplink, and `peers` throws from then on.
+        const isLate = hasCode(error, 'deadline-exceeded') && !this.#stopping.signal.aborted;
+        if (isLate && mesh.peers().some((one) => one.peer === session.home && one.connected)) {
+          this.#unanswered = session;
+        }
         session.close();
       })
       .finally(() => {
