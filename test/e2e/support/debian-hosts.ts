@@ -69,6 +69,11 @@ export class DebianHost {
     return runCommand('nsenter', args, { env, deadlineMs: DEADLINE_MS });
   }
 
+  /** The file of the host's pid namespace, for `nsenter --pid`. */
+  async pidNamespace(): Promise<string> {
+    return `/proc/${(await this.#lab.initOf(this.plan)).pid}/ns/pid`;
+  }
+
   /** Resolves when a shutdown has ended the host's init. */
   async whenOff(): Promise<void> {
     const { init } = this.#lab.processesOf(this.plan);
