@@ -20,7 +20,10 @@ const SANDBOX_PATIENCE_MS = 15_000;
 const PROBE_NAME = 'skein-probe';
 /** No container has this label, so the runtime's answer is short on any node. */
 const UNUSED_LABEL = 'dev.skein.none=true';
-/** A full disk is no fault: any pod can fill it, and the condition DiskPressure deals with it. */
+/**
+ * Any pod can fill the disk, and a pod must not impair its node. So a test sandbox that fails for
+ * lack of space is no symptom. The condition DiskPressure reports a full disk.
+ */
 const DISK_FULL = /no space left on device|disk quota exceeded/i;
 
 /** Adds both probes. Returns the function that removes them. */
