@@ -131,12 +131,18 @@ export function createListener(
     });
   server.on('request', async (request, response) => {
     const id = ++lastId;
+    const { socket } = request;
     responses.set(id, response);
     await answer(request, response);
     responses.delete(id);
     if (!request.complete) disconnectLater(request, clock, requestTimeoutMs);
     // A keep-alive connection would delay the server's shutdown, or keep a client that was shed.
-    if (closing || id <= lastShedId) request.socket.end();
+    const maybeEnd = () => {
+      if (closing || id <= lastShedId) socket.end();
+    };
+    // A large or compressed body is still being written after its handler has returned.
+    if (response.writableEnded || response.destroyed) maybeEnd();
+    else response.once('close', maybeEnd);
   });
   const http2 = new Http2Connections({
     headBytesMax: HEAD_BYTES_MAX,

@@ -2,6 +2,8 @@
 
 import { text } from 'node:stream/consumers';
 import t from 'tap';
+import { PIECE_BYTES } from '../../../src/api/http/respond.ts';
+import { put } from '../../support/store-values.ts';
 import { type Harness, startServer } from './harness.ts';
 import { http2Client } from './http2-client.ts';
 import { watch } from './watch-client.ts';
@@ -46,3 +48,28 @@ t.test(
     t.match(await server.ask(CM), { code: 200, headers: { connection: 'close' } });
   },
 );
+
+for (const [event, interrupt] of [
+  ['a shed', (server: Harness) => server.shed()],
+  ['the stop', (server: Harness) => void server.close()],
+] as const) {
+  t.test(`shed: a large answer that is in progress at ${event} arrives whole`, async (t) => {
+    const server: Harness = await startServer(t, {
+      wrap: (verbs) => ({
+        ...verbs,
+        list(...call) {
+          interrupt(server);
+          return verbs.list(...call);
+        },
+      }),
+    });
+    await server.createNamespace();
+    const data = { text: 'x'.repeat(4 * PIECE_BYTES) };
+    const operations = [put('/core/configmaps/default/a', { metadata: { name: 'a' }, data })];
+    await server.store.transact({ checks: [], operations });
+    const response = await server.open(CM);
+    const { socket } = response;
+    t.ok(JSON.parse(await text(response)).items[0].data.text === data.text);
+    await server.until(() => socket.destroyed);
+  });
+}
