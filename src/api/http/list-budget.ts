@@ -4,8 +4,8 @@
  *
  * A list is admitted before it reads the store, and is charged until its response closes. A list
  * without room waits, and gets 429 if it waits too long. Slow clients cannot keep others waiting:
- * one user never has the whole budget, and while lists wait, a client that reads nothing is
- * disconnected.
+ * one user never has the whole budget, and a client that reads nothing is disconnected if another
+ * list waits for its room.
  */
 
 import type { ServerResponse } from 'node:http';
@@ -96,8 +96,7 @@ export class ListBudget {
       Math.floor(this.#bytesMax / 2),
     );
     if (asked.signal.aborted) return Promise.reject(abortError(asked.signal));
-    const isFirst = this.#waiting.size === 0;
-    if (isFirst && this.#fits(bytes) && this.#fitsUser(asked, bytes)) {
+    if (!this.#isAwaited() && this.#fits(bytes) && this.#fitsUser(asked, bytes)) {
       return this.#admit(asked, bytes);
     }
     if (this.#waiting.size >= WAITING_MAX) return Promise.reject(tooManyRequests());
@@ -110,6 +109,18 @@ export class ListBudget {
 
   #fitsUser({ user }: Asked, bytes: number): boolean {
     return (this.#bytesByUser.get(user.name) ?? 0) + bytes <= this.#bytesMax * USER_SHARE;
+  }
+
+  /** True if a list waits for room in the whole budget, and not for room in its user's share. */
+  #isAwaited(): boolean {
+    return this.#waiting.values().some(({ asked, bytes }) => this.#fitsUser(asked, bytes));
+  }
+
+  /** True if the end of `list` would make room for a waiting list. */
+  #isInTheWay({ user }: Admitted): boolean {
+    return (
+      this.#isAwaited() || this.#waiting.values().some(({ asked }) => asked.user.name === user)
+    );
   }
 
   #admit({ response, user, signal }: Asked, bytes: number): ListTicket {
@@ -184,7 +195,7 @@ export class ListBudget {
   #check(): void {
     for (const list of [...this.#admitted]) {
       list.silentChecks = list.response.writableLength > 0 ? list.silentChecks + 1 : 0;
-      if (list.silentChecks <= SILENT_CHECKS || this.#waiting.size === 0) continue;
+      if (list.silentChecks <= SILENT_CHECKS || !this.#isInTheWay(list)) continue;
       list.response.destroy();
       this.#release(list);
     }

@@ -83,6 +83,22 @@ t.test("list budget: one user's lists leave room for another user", async (t) =>
   t.strictSame(await statesOf(enter('b')), ['admitted']);
 });
 
+t.test("list budget: one user's full queue refuses no list that has room", async (t) => {
+  const { enter, statesOf } = setUp();
+  const flood = Array.from({ length: 1_004 }, () => enter('a'));
+  t.match(await statesOf(...flood.slice(-2), enter('b')), ['waiting', { code: 429 }, 'admitted']);
+});
+
+t.test('list budget: a user who waits for their own share disconnects no other user', async (t) => {
+  const { clock, enter, statesOf } = setUp();
+  const [other, own] = [enter('b', 0), enter('a')];
+  const [, , waiting] = [enter('a'), enter('a'), enter('a')];
+  for (const { response } of [other, own]) response.writableLength = PIECE_BYTES;
+  clock.advance(5_000);
+  t.strictSame(await statesOf(waiting), ['admitted']);
+  t.strictSame([other.response.destroyed, own.response.destroyed], [false, true]);
+});
+
 t.test(
   'list budget: only a silent client is disconnected, and only for a waiting list',
   async (t) => {
