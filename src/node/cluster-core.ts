@@ -11,6 +11,7 @@ import { clearMachineRecord } from '../data-directory/machine-record.ts';
 import { Keyring } from '../encryption/keyring.ts';
 import { DEFAULT_KINDS, encodeRecord, newRecord } from '../encryption/record.ts';
 import type { Clock } from '../lib/clock.ts';
+import { overdueMsOf } from '../lib/event-loop/loop-beats.ts';
 import type { Logger } from '../lib/logger.ts';
 import type { Registry } from '../lib/metrics.ts';
 import type { Random } from '../lib/random.ts';
@@ -68,6 +69,8 @@ export type ClusterCore = OwnAddresses & {
   readonly site: SiteOverlaps;
   readonly mesh: JoinableMesh;
   readonly consensus: StartedConsensus;
+  /** Returns how long the beat of the consensus thread is overdue. */
+  readonly consensusOverdueMs: () => number;
   readonly store: Store;
   readonly keyring: Keyring;
   /** The state behind `store`; for backups, and for the encryption at rest. */
@@ -156,6 +159,7 @@ export async function openCluster(
     keyring,
     mesh,
     consensus,
+    consensusOverdueMs: () => overdueMsOf(thread.beats, 'consensus'),
     unfollow: () => {
       unfollowFacts();
       unfollowKeys();

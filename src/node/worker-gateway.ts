@@ -43,7 +43,7 @@ export function openGateway(
   { core, config, shared, stops }: NodeContext,
   local: LocalApi,
 ): Gateway {
-  const { mesh, store, consensus, keyring } = core;
+  const { mesh, store, consensus, consensusOverdueMs, keyring } = core;
   const { clock, random, log } = shared;
   const calls = { verbs: local.ownVerbs, authorizer: local.memberAuthorizer, confinesNodes: true };
   const gateway = new Gateway({
@@ -52,7 +52,7 @@ export function openGateway(
     clock,
     log,
     clusterId: core.cluster.clusterId,
-    isCurrent: () => isCurrent({ consensus, evidence: shared.evidence }),
+    isCurrent: () => isCurrent({ consensus, consensusOverdueMs, evidence: shared.evidence }),
     mayWorkersServe: () => consensus.levels().level >= WORKER_SERVING_LEVEL,
     restrictsNodes: !config.disableAdmissionPlugins.includes('NodeRestriction'),
     tokenKeyId: () => local.tokens.issuer.publicKeys()[0]?.kid,

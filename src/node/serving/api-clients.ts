@@ -10,7 +10,8 @@ import { ApiFitness } from './api-fitness.ts';
 
 /** Starts to sample whether this replica's API is fit for clients. */
 export function watchOwnApi({ core, shared, stops }: NodeContext): ApiFitness {
-  const fitness = new ApiFitness({ ...shared, consensus: core.consensus });
+  const { consensus, consensusOverdueMs } = core;
+  const fitness = new ApiFitness({ ...shared, consensus, consensusOverdueMs });
   stops.add('fitness of the API', async () => fitness.stop());
   return fitness;
 }

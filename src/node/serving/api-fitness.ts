@@ -12,6 +12,8 @@ import type { Logger } from '../../lib/logger.ts';
 
 export type FitnessComponents = {
   readonly consensus: Pick<Consensus, 'status' | 'diskSilence'>;
+  /** How long the beat of the consensus thread is overdue. */
+  readonly consensusOverdueMs: () => number;
   readonly evidence: Pick<Evidence, 'symptoms'>;
   readonly clock: Clock;
   readonly log: Logger;
@@ -26,6 +28,8 @@ const WINDOW = 6;
 const OUTDATED_MAX = 3;
 /** Clients that come back to an unfit API are sent away again after this many samples. */
 const SHED_SAMPLES = 5;
+/** The consensus thread counts as stuck once its beat is overdue by this time. */
+const STUCK_MS = 5000;
 /** A starved replica applies the log many seconds late, although it catches up now and then. */
 const OUTDATING_PARTS: readonly NodePart[] = ['cluster-state', 'processor'];
 
@@ -35,8 +39,11 @@ const OUTDATING_PARTS: readonly NodePart[] = ['cluster-state', 'processor'];
  */
 export function isCurrent({
   consensus,
+  consensusOverdueMs,
   evidence,
-}: Pick<FitnessComponents, 'consensus' | 'evidence'>): boolean {
+}: Omit<FitnessComponents, 'clock' | 'log'>): boolean {
+  // The status is the last one that the consensus thread has sent, so a stuck thread freezes it.
+  if (consensusOverdueMs() >= STUCK_MS) return false;
   const { leader, role } = consensus.status();
   if (leader === undefined) return false;
   // A leader hands over if another voter has a better disk. If it still leads, no replica has a

@@ -7,8 +7,9 @@ import { VirtualClock } from '../../support/virtual-clock.ts';
 
 /**
  * Plays one second for each letter: `.` is healthy, `L` has no leader, `D` has a hung disk, `O` has
- * evidence of an outdated state, `P` is starved of processor time. Returns a letter for each
- * second: `+` is fit as the listeners know it, `-` is unfit, `S` sheds its clients.
+ * evidence of an outdated state, `P` is starved of processor time, `T` has a stuck consensus
+ * thread. Returns a letter for each second: `+` is fit as the listeners know it, `-` is unfit, `S`
+ * sheds its clients.
  */
 function play(seconds: string, role = 'follower'): string {
   const clock = new VirtualClock();
@@ -24,7 +25,14 @@ function play(seconds: string, role = 'follower'): string {
   const symptom = () =>
     ({ part: now === 'P' ? 'processor' : 'cluster-state', kind: 'hung', detail: '' }) as const;
   const evidence = { symptoms: () => ('OP'.includes(now) ? [symptom()] : []) };
-  const fitness = new ApiFitness({ consensus, evidence, clock, log: silentLogger });
+  const consensusOverdueMs = () => (now === 'T' ? 60_000 : 0);
+  const fitness = new ApiFitness({
+    consensus,
+    consensusOverdueMs,
+    evidence,
+    clock,
+    log: silentLogger,
+  });
   fitness.follow(() => {
     known = fitness.isFit() ? '+' : '-';
   });
@@ -55,4 +63,9 @@ for (const [claim, seconds, expected] of [
 
 t.test('api-fitness: the leader keeps its clients while its disk hangs', async (t) => {
   t.equal(play('......DDDDD', 'leader'), '---++++++++');
+});
+
+t.test('api-fitness: clients leave a replica whose consensus thread is stuck', async (t) => {
+  t.equal(play('......TTTTT'), '---+++++-S-');
+  t.equal(play('......TTTTT', 'leader'), '---+++++-S-', 'its last known role no longer counts');
 });
