@@ -1,5 +1,7 @@
 /** How the components of a node report evidence of its health; see src/health/README.md. */
 
+import type { LoadMeter } from '../lib/linux/disk-load.ts';
+
 /** The parts of a node that can be reported as broken, the most serious first. */
 export const NODE_PARTS = [
   'descriptors',
@@ -36,6 +38,8 @@ export type Probe = {
   readonly periodMs?: number;
   /** How long a run may take before the part counts as hung. Default 7 s. */
   readonly patienceMs?: number;
+  /** A load that pods can cause. While it is heavy, a slow run is no symptom. Default: none. */
+  readonly load?: LoadMeter;
   /**
    * Rejects if the part does not work. `isThorough` is false for the periodic runs, which must cost
    * next to nothing.

@@ -3,6 +3,7 @@
 import { closeSync, constants, openSync } from 'node:fs';
 import { open } from 'node:fs/promises';
 import type { Probe } from '../contracts/node-health.ts';
+import type { LoadMeter } from '../lib/linux/disk-load.ts';
 
 const PERIOD_MS = 10_000;
 const OUT_OF_DESCRIPTORS = ['EMFILE', 'ENFILE'];
@@ -14,7 +15,7 @@ const DISK_FULL = ['ENOSPC', 'EDQUOT'];
  * node does not wear out its flash memory. A run without a write still finds a file system that has
  * become read-only, and a disk that does not answer a cache flush.
  */
-export function diskProbe(path: string): Probe {
+export function diskProbe(path: string, load: LoadMeter): Probe {
   async function sync(isThorough: boolean): Promise<void> {
     await using file = await open(path, constants.O_WRONLY | constants.O_CREAT, 0o600);
     if (isThorough) await file.write('\n', 0);
@@ -23,6 +24,7 @@ export function diskProbe(path: string): Probe {
   return {
     what: `a write to ${path}`,
     periodMs: PERIOD_MS,
+    load,
     run: ({ isThorough }) =>
       sync(isThorough).catch((error: unknown) => {
         if (!hasErrno(error, [...DISK_FULL, ...OUT_OF_DESCRIPTORS])) throw error;

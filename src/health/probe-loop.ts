@@ -13,7 +13,7 @@ export type Finding = Omit<Symptom, 'part'>;
  */
 const PATIENCE_MS = 7_000;
 const PATIENCE_MS_MAX = 80_000;
-/** Watched work is slow once it has taken this share of the patience. */
+/** Watched work, or a run, is slow once it has taken this share of the patience. */
 const SLOW_SHARE = 0.25;
 /**
  * When the patience has run out, the probe gets this much more time on a second timer. If the whole
@@ -46,6 +46,8 @@ export class ProbeLoop {
   readonly #patienceMsMin: number;
   #patienceMs: number;
   #overdue: Timer | undefined;
+  /** The pending run has outlasted the patience, but the probe's load explains that. */
+  #isExcused = false;
   #isStopped = false;
 
   constructor(probe: Probe, clock: Clock, onFinding: (finding: Finding | undefined) => void) {
@@ -85,11 +87,23 @@ export class ProbeLoop {
   }
 
   #restartPatience(): void {
-    const hung = { kind: 'hung', detail: `${this.#probe.what} does not end` } as const;
-    this.#overdue?.cancel();
-    this.#overdue = this.#clock.after(this.#patienceMs, () => {
-      this.#overdue = this.#clock.after(LAST_CHANCE_MS, () => this.#find(hung));
+    const wait = (delayMs: number, action: () => void): void => {
+      this.#overdue?.cancel();
+      this.#overdue = this.#clock.after(delayMs, action);
+    };
+    // The load is measured only once a run is slow, so that quick runs cost nothing for it.
+    wait(this.#patienceMs * SLOW_SHARE, () => {
+      const slowMs = this.#clock.monotonicMs();
+      const isHeavy = this.#probe.load?.();
+      const decide = () => this.#onOverdue(isHeavy?.(this.#clock.monotonicMs() - slowMs) === true);
+      wait(this.#patienceMs * (1 - SLOW_SHARE), () => wait(LAST_CHANCE_MS, decide));
     });
+  }
+
+  #onOverdue(isExcused: boolean): void {
+    this.#isExcused = isExcused;
+    if (isExcused) this.#restartPatience();
+    else this.#find({ kind: 'hung', detail: `${this.#probe.what} does not end` });
   }
 
   async #run(): Promise<void> {
@@ -99,6 +113,7 @@ export class ProbeLoop {
     const startedMs = this.#clock.monotonicMs();
     this.#running = running;
     this.#isDoubted = false;
+    this.#isExcused = false;
     this.#restartPatience();
     this.#timer = this.#clock.after(ABORT_MS, () => running.abort());
     const failure = await this.#probe.run({ isThorough, signal: running.signal }).then(
@@ -125,7 +140,8 @@ export class ProbeLoop {
   }
 
   #failed(detail: string): void {
-    this.#failures++;
+    // A run under heavy load ends with a timeout, which says nothing about the part.
+    if (!this.#isExcused) this.#failures++;
     this.#isRecheck = false;
     this.#isDoubted = true;
     const isConfirmed = this.#failures >= FAILURES_MIN;

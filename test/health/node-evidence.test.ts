@@ -14,10 +14,11 @@ import { VirtualClock } from '../support/virtual-clock.ts';
 function start(periodMs?: number) {
   const clock = new VirtualClock();
   const evidence = new NodeEvidence({ clock, log: silentLogger });
-  const disk = { runs: [] as boolean[], answer: async (): Promise<void> => {} };
+  const disk = { runs: [] as boolean[], answer: async (): Promise<void> => {}, isBusy: false };
   const remove = evidence.addProbe('disk', {
     what: 'a write',
     ...(periodMs && { periodMs }),
+    load: () => () => disk.isBusy,
     run({ isThorough }) {
       disk.runs.push(isThorough);
       return disk.answer();
@@ -121,12 +122,35 @@ t.test('evidence: a probe is not hung while other work on the part succeeds', as
   t.same(changes, ['38 s: a write does not end']);
 });
 
+t.test('evidence: a probe is not hung while a load explains its delay', async (t) => {
+  const { evidence, disk, changes, pass } = start();
+  disk.answer = () => new Promise(() => {});
+  disk.isBusy = true;
+  evidence.doubt('disk');
+  await pass(60);
+  disk.isBusy = false;
+  await pass(20);
+  t.same(changes, ['64 s: a write does not end']);
+});
+
+t.test('evidence: a load excuses runs that time out, but not quick failures', async (t) => {
+  const { clock, evidence, disk, changes, pass } = start();
+  disk.isBusy = true;
+  disk.answer = () => sleep(19_000, clock).then(fail);
+  evidence.doubt('disk');
+  await pass(99);
+  t.same(changes, []);
+  disk.answer = fail;
+  await pass(10);
+  t.same(changes, ['102 s: a write fails: EROFS']);
+});
+
 t.test('evidence: a pause of the whole process is no hang', async (t) => {
   const { clock, evidence, disk, changes, pass } = start();
   const answered = Promise.withResolvers<void>();
   disk.answer = () => answered.promise;
   evidence.doubt('disk');
-  await pass(0.1);
+  await pass(3);
   // After a pause, timers that are due fire once before the waiting answer is read.
   clock.advance(clock.msToNext() ?? 0);
   answered.resolve();
@@ -135,14 +159,15 @@ t.test('evidence: a pause of the whole process is no hang', async (t) => {
 });
 
 t.test('disk probe: only a thorough run writes, and an error rejects', async (t) => {
+  const probeOf = (file: string) => diskProbe(file, () => () => false);
   const path = `${testdir(t)}/probe`;
   const { signal } = new AbortController();
-  await diskProbe(path).run({ isThorough: false, signal });
+  await probeOf(path).run({ isThorough: false, signal });
   t.equal(statSync(path).size, 0);
-  await diskProbe(path).run({ isThorough: true, signal });
+  await probeOf(path).run({ isThorough: true, signal });
   t.equal(statSync(path).size, 1);
-  await t.rejects(diskProbe(`${path}/below`).run({ isThorough: false, signal }), /ENOTDIR/);
-  await t.resolves(diskProbe('/dev/full').run({ isThorough: true, signal }), 'full is no fault');
+  await t.rejects(probeOf(`${path}/below`).run({ isThorough: false, signal }), /ENOTDIR/);
+  await t.resolves(probeOf('/dev/full').run({ isThorough: true, signal }), 'full is no fault');
 });
 
 t.test('report: symptoms of unknown parts and malformed ones are left out', async (t) => {

@@ -3,6 +3,7 @@
 import { access, constants, open, readFile, readlink, stat, writeFile } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import { runCommand } from '../../../src/lib/linux/command.ts';
+import { deviceNumber } from '../../../src/lib/linux/device-number.ts';
 import { FILE_CALL_FUNCTION, fileCall } from '../../../src/lib/linux/file-call.ts';
 import { findProgram, searchPath } from '../../../src/lib/linux/find-program.ts';
 import { readMounts } from '../../../src/lib/linux/mounts.ts';
@@ -131,8 +132,7 @@ export async function refusesWrites(path: string): Promise<boolean> {
     // After an error, newer kernels still show an ext4 mount as `rw`, so read the file system's own
     // state.
     const { dev } = await stat(path);
-    const [major, minor] = [(dev >>> 8) & 0xfff, (dev & 0xff) | ((dev >>> 20) << 8)];
-    const device = basename(await readlink(`/sys/dev/block/${major}:${minor}`));
+    const device = basename(await readlink(`/sys/dev/block/${deviceNumber(dev)}`));
     const options = await readFile(`/proc/fs/ext4/${device}/options`, 'utf8');
     return /^(ro|emergency_ro|shutdown)$/m.test(options);
   } catch (error) {

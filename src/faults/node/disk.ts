@@ -4,6 +4,7 @@ import { existsSync, realpathSync } from 'node:fs';
 import { type FileHandle, open, stat, statfs, unlink, writeFile } from 'node:fs/promises';
 import { messageOf, SkeinError } from '../../lib/errors.ts';
 import { runCommand } from '../../lib/linux/command.ts';
+import { deviceNumber } from '../../lib/linux/device-number.ts';
 import { findProgram } from '../../lib/linux/find-program.ts';
 import { bootMs, entriesOf, readText } from '../lease-files.ts';
 import type { Evidence } from '../saved-counters.ts';
@@ -142,9 +143,7 @@ async function maybeGrow(file: FileHandle, bytes: number): Promise<boolean> {
  * Returns `major:minor` of the directory's disk. The kernel throttles whole disks, not partitions.
  */
 async function diskOf(directory: string): Promise<string> {
-  const { dev } = await stat(directory, { bigint: true });
-  const [major, minor] = [(dev >> 8n) & 0xfffn, (dev & 0xffn) | ((dev >> 12n) & 0xfff00n)];
-  const link = `/sys/dev/block/${major}:${minor}`;
+  const link = `/sys/dev/block/${deviceNumber((await stat(directory)).dev)}`;
   if (!existsSync(link)) {
     const text = `slow-disk needs ${directory} on one block device, as with ext4 or XFS`;
     throw new SkeinError('prerequisite-missing', text);

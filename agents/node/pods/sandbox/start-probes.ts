@@ -2,6 +2,7 @@
 
 import type { Evidence, Probe } from '../../../../src/contracts/node-health.ts';
 import { messageOf } from '../../../../src/lib/errors.ts';
+import { diskLoadMeter } from '../../../../src/lib/linux/disk-load.ts';
 import { withTimeout } from '../common/deadlines.ts';
 import { LABEL } from '../common/labels.ts';
 import type { PodServices } from '../deps.ts';
@@ -21,10 +22,11 @@ const PROBE_NAME = 'skein-probe';
 /** No container has this label, so the runtime's answer is short on any node. */
 const UNUSED_LABEL = 'dev.skein.none=true';
 /**
- * Any pod can fill the disk, and a pod must not impair its node. So a test sandbox that fails for
- * lack of space is no symptom. The condition DiskPressure reports a full disk.
+ * Pods can fill the disk and take all pod addresses, and pods must not impair their node. So a test
+ * sandbox that fails for one of these reasons is no symptom. The condition DiskPressure reports a
+ * full disk, and the node warns at its start if `--max-pods` exceeds its addresses.
  */
-const DISK_FULL = /no space left on device|disk quota exceeded/i;
+const TAKEN_BY_PODS = /no space left on device|disk quota exceeded|no IP addresses available/i;
 
 /** Adds both probes. Returns the function that removes them. */
 export function addStartProbes(ports: Ports): () => void {
@@ -37,10 +39,12 @@ export function addStartProbes(ports: Ports): () => void {
   const ofSandbox: Probe = {
     what: 'the start of a test sandbox',
     patienceMs: SANDBOX_PATIENCE_MS,
+    // Docker may keep its files on any disk.
+    load: diskLoadMeter(),
     run({ signal }) {
       evidence.doubt('disk');
       return startTestSandbox(ports, signal).catch((error: unknown) => {
-        if (!DISK_FULL.test(messageOf(error))) throw error;
+        if (!TAKEN_BY_PODS.test(messageOf(error))) throw error;
       });
     },
   };

@@ -50,13 +50,20 @@ t.test("pods: a tenant's sandbox that fails or hangs is no symptom", async (t) =
   runtime.heal();
 });
 
-t.test('pods: a full disk is no symptom, since any pod can fill it', async (t) => {
-  const { node, symptom, probes } = await probed(t);
-  node.network.failure = 'write /var/lib/cni/networks/skein/lock: no space left on device';
-  await node.run('first', { containers: [sleeper], terminationGracePeriodSeconds: 0 });
-  await until('four probes', 40_000, async () => probes.connected >= 4);
-  t.equal(symptom(), undefined);
-});
+const TAKEN_BY_PODS = {
+  'a full disk': 'write /var/lib/cni/networks/skein/lock: no space left on device',
+  'a lack of addresses':
+    'failed to allocate for range 0: no IP addresses available in range set: 10.42.0.1-10.42.0.254',
+};
+for (const [what, failure] of Object.entries(TAKEN_BY_PODS)) {
+  t.test(`pods: ${what} is no symptom, since pods can cause it`, async (t) => {
+    const { node, symptom, probes } = await probed(t);
+    node.network.failure = failure;
+    await node.run('first', { containers: [sleeper], terminationGracePeriodSeconds: 0 });
+    await until('four probes', 40_000, async () => probes.connected >= 4);
+    t.equal(symptom(), undefined);
+  });
+}
 
 t.test(
   'pods: the node does not undo the mark of its pods while it is out of service',
