@@ -12,6 +12,12 @@ import type { Clock } from '../lib/clock.ts';
 import type { Logger } from '../lib/logger.ts';
 import { type Finding, ProbeLoop } from './probe-loop.ts';
 
+/**
+ * The probes of these parts also seem to hang if the process is too starved to read their answers.
+ * The operator would then be told to look at a disk or a Docker that works.
+ */
+const SLOWED_PARTS: readonly NodePart[] = ['disk', 'runtime', 'sandbox'];
+
 export class NodeEvidence implements Evidence {
   readonly #clock: Clock;
   readonly #log: Logger;
@@ -65,10 +71,17 @@ export class NodeEvidence implements Evidence {
     return () => void this.#listeners.delete(listener);
   }
 
+  #probedOf(part: NodePart): Finding | undefined {
+    const finding = this.#probed.get(part);
+    const isStarved = this.#noted.get('processor') !== undefined;
+    const isMisleading = isStarved && finding?.kind === 'hung' && SLOWED_PARTS.includes(part);
+    return isMisleading ? undefined : finding;
+  }
+
   #update(): void {
     const before = this.#symptoms;
     const symptoms = NODE_PARTS.flatMap((part) => {
-      const finding = this.#probed.get(part) ?? this.#noted.get(part);
+      const finding = this.#probedOf(part) ?? this.#noted.get(part);
       return finding ? [{ part, ...finding }] : [];
     });
     if (isDeepStrictEqual(symptoms, before)) return;

@@ -145,6 +145,16 @@ t.test('evidence: a load excuses runs that time out, but not quick failures', as
   t.same(changes, ['102 s: a write fails: EROFS']);
 });
 
+t.test('evidence: a starved process does not blame its disk', async (t) => {
+  const { evidence, disk, changes, pass } = start();
+  evidence.note('processor', 'starved');
+  disk.answer = () => new Promise(() => {});
+  evidence.doubt('disk');
+  await pass(20);
+  evidence.note('processor', undefined);
+  t.same(changes, ['0 s: starved', '20 s: a write does not end']);
+});
+
 t.test('evidence: a pause of the whole process is no hang', async (t) => {
   const { clock, evidence, disk, changes, pass } = start();
   const answered = Promise.withResolvers<void>();

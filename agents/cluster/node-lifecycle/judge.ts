@@ -60,8 +60,11 @@ export const HEALTHY: Health = {
 const OUT_MS = 12_000;
 /** A node's copy of the cluster's state lags for a moment after every election and restart. */
 const CATCH_UP_MS = 5_000;
-/** Shorter than `OUT_MS`, because a shared fault breaks the links of all nodes at the same time. */
-const LINK_OUT_MS = 5_000;
+/**
+ * Shorter than `OUT_MS`, because a shared fault breaks the links of all nodes at the same time. It
+ * is also shorter than the few seconds for which such a link carries reports before it clogs again.
+ */
+const LINK_OUT_MS = 2_000;
 
 /**
  * How long a symptom must last for each step. A part without `out` leaves the running pods alone:

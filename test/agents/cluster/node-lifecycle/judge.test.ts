@@ -37,7 +37,7 @@ t.test('judge: each part has its steps', async (t) => {
     sandbox: 'closed@0',
     'cluster-state': 'closed@5 out@17',
     'service-rules': 'closed@0',
-    link: 'closed@0 out@5',
+    link: 'closed@0 out@2',
     presence: 'closed@0',
     processor: 'closed@0',
     clock: 'named@0',
@@ -62,7 +62,7 @@ t.test('judge: a node that is out is cut off only if it may miss decisions', asy
   t.notOk(isCutOffBy(60, 'disk'));
   t.ok(isCutOffBy(60, 'disk', 'cluster-state'));
   t.ok(isCutOffBy(60, 'link'));
-  t.notOk(isCutOffBy(3, 'link'), 'a node that is only closed');
+  t.notOk(isCutOffBy(1, 'link'), 'a node that is only closed');
 });
 
 t.test('judge: the other nodes limit the step', async (t) => {
