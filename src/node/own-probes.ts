@@ -3,7 +3,9 @@
 import { dirname } from 'node:path';
 import type { RuleHealth } from '../../agents/node/common/nftables/rule-health.ts';
 import { describeRefusals } from '../../agents/node/common/rules-condition.ts';
+import type { NodePart } from '../contracts/node-health.ts';
 import { descriptorsProbe, diskProbe } from '../health/machine-probes.ts';
+import { hasCode } from '../lib/errors.ts';
 import { diskLoadMeter } from '../lib/linux/disk-load.ts';
 import type { CommonCore, NodeContext } from './context.ts';
 
@@ -11,8 +13,6 @@ type Sources = {
   readonly ruleHealth: RuleHealth;
   /** Calls `changed` when this node's source of the cluster's state has changed or was lost. */
   readonly followLeader: (changed: () => void) => () => void;
-  /** True while this node's copy of the state waits for the disk. Default: it never does. */
-  readonly waitsForDisk?: () => boolean;
 };
 
 /** The probe waits for a leader, so that its symptom ends as soon as there is one. */
@@ -22,25 +22,28 @@ const SERVICE_TABLE = 'skein';
 
 export function startOwnProbes(
   { core, paths, shared: { evidence }, stops }: NodeContext<CommonCore>,
-  { ruleHealth, followLeader, waitsForDisk }: Sources,
+  { ruleHealth, followLeader }: Sources,
 ): void {
   const doubtState = () => evidence.doubt('cluster-state');
-  const diskLoad = diskLoadMeter(dirname(paths.diskProbe));
+  const hasSymptom = (part: NodePart) => evidence.symptoms().some((one) => one.part === part);
   const ends = [
-    evidence.addProbe('disk', diskProbe(paths.diskProbe, diskLoad)),
+    evidence.addProbe('disk', diskProbe(paths.diskProbe, diskLoadMeter(dirname(paths.diskProbe)))),
     evidence.addProbe('descriptors', descriptorsProbe),
     evidence.addProbe('cluster-state', {
       what: "catching up with the cluster's state",
-      load() {
-        const isOverloaded = diskLoad();
-        return (elapsedMs) => waitsForDisk?.() === true && isOverloaded(elapsedMs);
-      },
-      run: ({ signal }) => core.store.readBarrier({ deadlineMs: BARRIER_DEADLINE_MS, signal }),
+      run: ({ signal }) =>
+        core.store.readBarrier({ deadlineMs: BARRIER_DEADLINE_MS, signal }).catch((error) => {
+          // The barrier fails as soon as one write of the log is slow, which pods can cause. Only
+          // the probe of the disk tells an overloaded disk from a broken one.
+          if (!hasCode(error, 'disk-silent') || hasSymptom('disk')) throw error;
+        }),
     }),
     followLeader(doubtState),
     evidence.onChange(() => {
       // A replica applies only what its disk has stored, so a broken disk may hold its state back.
-      if (evidence.symptoms().some(({ part }) => part === 'disk')) doubtState();
+      if (hasSymptom('disk')) doubtState();
+      // Without a free file descriptor, a request to a Docker that works fails too.
+      if (hasSymptom('runtime')) evidence.doubt('descriptors');
     }),
     ruleHealth.subscribe(() => {
       const refusals = ruleHealth.refusals().filter(({ table }) => table.name === SERVICE_TABLE);

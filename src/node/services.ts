@@ -281,9 +281,7 @@ async function createAgents(
   const cutOff = () => split.problem();
   const ruleHealth = new RuleHealth(clock);
   const followLeader = (changed: () => void) => core.consensus.onLeader(changed);
-  const waitsForDisk = () => core.consensus.diskSilence() !== undefined;
-  if (context.simulation === undefined)
-    startOwnProbes(context, { ruleHealth, followLeader, waitsForDisk });
+  if (context.simulation === undefined) startOwnProbes(context, { ruleHealth, followLeader });
   const members = membersPort({ core, client, clock, hasLeader, split, ownApi, gateway }, config);
   const basics = { actors, client, clock, random, log, members, nodeName: config.nodeName };
   const created =

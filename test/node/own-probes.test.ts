@@ -1,0 +1,49 @@
+import { setImmediate as nextTurn } from 'node:timers/promises';
+import t, { type Test } from 'tap';
+import { RuleHealth } from '../../agents/node/common/nftables/rule-health.ts';
+import { NodeEvidence } from '../../src/health/node-evidence.ts';
+import { SkeinError } from '../../src/lib/errors.ts';
+import { silentLogger } from '../../src/lib/logger.ts';
+import { startOwnProbes } from '../../src/node/own-probes.ts';
+import { testdir } from '../support/testdir.ts';
+import { VirtualClock } from '../support/virtual-clock.ts';
+
+/** Starts the probes of a node whose read barrier always fails with `error`. */
+function start(t: Test, error: SkeinError) {
+  const clock = new VirtualClock();
+  const evidence = new NodeEvidence({ clock, log: silentLogger });
+  const context = {
+    core: { store: { readBarrier: () => Promise.reject(error) } },
+    paths: { diskProbe: `${testdir(t)}/probe` },
+    shared: { evidence },
+    stops: { add: (_: string, stop: () => Promise<void>) => t.teardown(stop) },
+  };
+  const sources = { ruleHealth: new RuleHealth(clock), followLeader: () => () => {} };
+  startOwnProbes(context as never, sources);
+  /** Four seconds are enough for three runs, and end before the first periodic probe. */
+  const partsSoon = async () => {
+    for (let step = 0; step < 40; step++) {
+      clock.advance(100);
+      await nextTurn();
+    }
+    return evidence.symptoms().map(({ part }) => part);
+  };
+  return { evidence, partsSoon };
+}
+
+t.test('own probes: a state that cannot be confirmed is a symptom', async (t) => {
+  const { evidence, partsSoon } = start(t, new SkeinError('no-leader', 'no leader'));
+  evidence.doubt('cluster-state');
+  t.strictSame(await partsSoon(), ['cluster-state']);
+});
+
+t.test(
+  'own probes: a state that waits for the disk counts only if the disk is broken',
+  async (t) => {
+    const { evidence, partsSoon } = start(t, new SkeinError('disk-silent', 'a slow write'));
+    evidence.doubt('cluster-state');
+    t.strictSame(await partsSoon(), []);
+    evidence.note('disk', 'a write does not end');
+    t.strictSame(await partsSoon(), ['disk', 'cluster-state']);
+  },
+);
