@@ -88,7 +88,7 @@ export class PacketSizeWatch {
     let isSuspect = true;
     while (isSuspect && !signal.aborted) {
       const outcomes = await this.#test();
-      if (outcomes.includes('passed')) failures = 0;
+      if (outcomes.includes('passed') || !this.#hasPeerToTest()) failures = 0;
       else if (outcomes.length >= 2 && outcomes.includes('lost')) failures++;
       const isNoted = failures >= FAILURES;
       evidence.note('link', isNoted ? DETAIL : undefined);
@@ -96,6 +96,13 @@ export class PacketSizeWatch {
       await sleep(isNoted ? PAUSE_MS.noted : PAUSE_MS.usual, clock, signal).catch(() => {});
     }
     this.#isTesting = false;
+  }
+
+  /** False once all other members are metered or removed, so that no test could end the symptom. */
+  #hasPeerToTest(): boolean {
+    return (
+      this.#stopping.signal.aborted || this.#components.mesh.peers().some(({ metered }) => !metered)
+    );
   }
 
   /** Tests the peers that are connected, or were a moment ago; a metered peer is spared. */

@@ -63,6 +63,17 @@ t.test('packet sizes: a node that loses large packets says so, until they pass',
   t.equal(clock.msToNext(), undefined, 'the tests have ended');
 });
 
+t.test('packet sizes: the symptom ends when no peer is left to test', async (t) => {
+  const paths: Record<string, Path> = { a: 'narrow', b: 'narrow' };
+  const { state, run, flap } = bench(paths);
+  flap();
+  await run(3);
+  t.match(state.detail, /check the MTU/);
+  Object.assign(paths, { a: 'metered', b: 'metered' });
+  await run(20);
+  t.equal(state.detail, undefined);
+});
+
 for (const [what, paths] of Object.entries<Record<string, Path>>({
   'a peer has the wrong MTU': { a: 'narrow', b: 'good' },
   'the peer that large packets reach is of an old release': { a: 'narrow', b: 'old' },
