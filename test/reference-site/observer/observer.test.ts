@@ -5,7 +5,7 @@ import { Ledger } from './ledger.ts';
 import { movedPods, unrestOf } from './pods.ts';
 import { type Alert, firing, SIGNS, Silences } from './signs.ts';
 import { Terminal } from './terminal.ts';
-import { leaksBetween } from './usage.ts';
+import { baselineOf, leaksBetween, MEMORY } from './usage.ts';
 
 /** Entry `n` is sent at 10 n, and acknowledged 5 ms later. */
 function ledgerOf(...ids: number[]): Ledger {
@@ -118,6 +118,19 @@ t.test(
     t.strictSame(leaksBetween(nodes(5, 5), nodes(9, 0)), ['mounts: a count has failed']);
   },
 );
+
+t.test('observer: each replica may hold as much memory as the first leader', async (t) => {
+  const nodes = (...mib: number[]) => mib.map((one) => ({ [MEMORY]: one, mounts: one }));
+  const baseline = baselineOf(nodes(84, 119, 52), 2);
+  t.strictSame(
+    baseline.map((node) => node[MEMORY]),
+    [119, 119, 52],
+  );
+  t.strictSame(
+    baseline.map((node) => node['mounts']),
+    [84, 119, 52],
+  );
+});
 
 t.test('observer: the pods are at rest only if all are ready on full replicas', async (t) => {
   const pod = (app: string, nodeName: string, status = 'True') => ({

@@ -5,7 +5,7 @@ import type { Book } from './books.ts';
 import { Ledger } from './ledger.ts';
 import { SIGNS, SILENCE_MS_MAX, type Sign, type Signs, Silences } from './signs.ts';
 import type { Terminal } from './terminal.ts';
-import { leaksBetween, MEMORY, type Usage } from './usage.ts';
+import { baselineOf, leaksBetween, MEMORY, type Usage } from './usage.ts';
 
 export type Check = 'kept' | 'back' | 'told' | 'restorable' | 'clean' | 'calm';
 
@@ -35,6 +35,8 @@ export type ObserverComponents = {
 
 /** How long a check waits for the site. It only ends a hang, so it allows for a busy machine. */
 const PATIENCE_MS = 300_000;
+/** The first two results of `usage` are those of the replicas. */
+const REPLICAS = 2;
 const WRITE_PAUSE_MS = 700;
 /** Enough writes in a row to have met each web server. */
 const STREAK = 4;
@@ -71,7 +73,7 @@ export class Observer {
     await this.answers();
     await this.silent();
     await this.#expectNone('clean', PATIENCE_MS, async () => {
-      this.#baseline = await this.#usageAtRest();
+      this.#baseline = baselineOf(await this.#usageAtRest(), REPLICAS);
       return [];
     });
   }

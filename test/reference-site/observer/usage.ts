@@ -33,6 +33,15 @@ const GROWTH_MAX: Usage = {
   'pod addresses': 0,
 };
 
+/**
+ * Returns the baseline with which the nodes are compared. The first `replicas` nodes all get the
+ * leader's memory, since any of them may lead later, and then loads the code of the controllers.
+ */
+export function baselineOf(nodes: readonly Usage[], replicas: number): Usage[] {
+  const ofLeader = Math.max(...countsOf(nodes.slice(0, replicas), MEMORY));
+  return nodes.map((node, at) => (at < replicas ? { ...node, [MEMORY]: ofLeader } : node));
+}
+
 /** Describes each resource that has grown too far, or was not counted. */
 export function leaksBetween(before: readonly Usage[], after: readonly Usage[]): string[] {
   return Object.entries(GROWTH_MAX).flatMap(([what, growthMax]) => {
