@@ -49,16 +49,22 @@ const DETAIL =
 
 export class PacketSizeWatch {
   readonly #components: PacketSizeWatchComponents;
+  readonly #suspectsEveryLoss: boolean;
   readonly #stopping = new AbortController();
   readonly #unlisten: () => void;
   /** When the link to each peer was last closed as silent, until the link returns. */
   readonly #silentMs = new Map<PeerId, number>();
-  /** When the link to each peer last returned soon after such a silence. */
-  readonly #returnedMs = new Map<PeerId, number>();
+  /** When the link to each peer last gave a reason for a test. */
+  readonly #suspectedMs = new Map<PeerId, number>();
   #isTesting = false;
 
-  constructor(components: PacketSizeWatchComponents) {
+  /**
+   * With `suspectsEveryLoss`, every closed link starts a test. A worker needs that: it sends little,
+   * so the replica is the end that notices the silence, and the worker sees only a closed link.
+   */
+  constructor(components: PacketSizeWatchComponents, { suspectsEveryLoss = false } = {}) {
     this.#components = components;
+    this.#suspectsEveryLoss = suspectsEveryLoss;
     this.#unlisten = components.mesh.onPeer((event) => this.#onPeer(event));
   }
 
@@ -73,10 +79,9 @@ export class PacketSizeWatch {
     this.#silentMs.delete(peer);
     if (kind === 'disconnected') {
       if (silentMs !== undefined) this.#silentMs.set(peer, nowMs);
-      return;
-    }
-    if (closedMs === undefined || nowMs - closedMs > RETURN_MS) return;
-    this.#returnedMs.set(peer, nowMs);
+      if (!this.#suspectsEveryLoss) return;
+    } else if (closedMs === undefined || nowMs - closedMs > RETURN_MS) return;
+    this.#suspectedMs.set(peer, nowMs);
     if (!this.#isTesting) void this.#testUntilPassed();
   }
 
@@ -109,7 +114,7 @@ export class PacketSizeWatch {
   #test(): Promise<Outcome[]> {
     const { mesh, clock } = this.#components;
     const isFlapping = (peer: PeerId) =>
-      clock.monotonicMs() - (this.#returnedMs.get(peer) ?? -Infinity) < RETURN_MS;
+      clock.monotonicMs() - (this.#suspectedMs.get(peer) ?? -Infinity) < RETURN_MS;
     const peers = mesh
       .peers()
       .filter(({ peer, connected, metered }) => !metered && (connected || isFlapping(peer)));

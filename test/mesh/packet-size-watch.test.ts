@@ -7,7 +7,7 @@ import { VirtualClock } from '../support/virtual-clock.ts';
 /** `narrow` loses large requests, `clogged` all of them, and `old` does not serve the method. */
 type Path = 'good' | 'narrow' | 'clogged' | 'old' | 'metered';
 
-function bench(paths: Record<string, Path>) {
+function bench(paths: Record<string, Path>, options = {}) {
   const clock = new VirtualClock();
   const state = { detail: undefined as string | undefined, asked: [] as string[] };
   let emit = (_: PeerEvent) => {};
@@ -33,7 +33,7 @@ function bench(paths: Record<string, Path>) {
   const note = (_: string, detail: string | undefined) => {
     state.detail = detail;
   };
-  const watch = new PacketSizeWatch({ mesh, clock, evidence: { note } });
+  const watch = new PacketSizeWatch({ mesh, clock, evidence: { note } }, options);
   const run = async (seconds: number) => {
     for (let left = seconds; left > 0; left--) {
       await new Promise(setImmediate);
@@ -61,6 +61,17 @@ t.test('packet sizes: a node that loses large packets says so, until they pass',
   await run(20);
   t.equal(state.detail, undefined);
   t.equal(clock.msToNext(), undefined, 'the tests have ended');
+});
+
+t.test('packet sizes: a worker tests although the other end has closed the link', async (t) => {
+  const { watch, state, run, flap } = bench(
+    { a: 'clogged', b: 'narrow' },
+    { suspectsEveryLoss: true },
+  );
+  flap({});
+  await run(3);
+  t.match(state.detail, /check the MTU/);
+  watch.stop();
 });
 
 t.test('packet sizes: the symptom ends when no peer is left to test', async (t) => {

@@ -14,6 +14,7 @@ import { guardedRanges, SiteOverlaps } from '../../membership/site-overlaps.ts';
 import { multicastBeacon } from '../../mesh/beacon-socket.ts';
 import { loadIdentity } from '../../mesh/identity.ts';
 import { createMesh, type MeshNode } from '../../mesh/mesh.ts';
+import { PacketSizeWatch } from '../../mesh/packet-size-watch.ts';
 import { purgeFormerReplica } from '../../recovery/snapshots/purge-snapshots.ts';
 import { cidrsOf } from '../../settings/cluster-cidrs.ts';
 import {
@@ -77,6 +78,11 @@ export async function openWorker(starting: Starting, report: () => Report): Prom
     config.peers,
   );
   stops.add('membership', () => membership.stop());
+  // A metered worker saves the test's traffic. Its state still becomes outdated with a wrong MTU.
+  if (config.link !== 'metered') {
+    const packetSizes = new PacketSizeWatch({ ...shared, mesh }, { suspectsEveryLoss: true });
+    stops.add('test of packet sizes', async () => packetSizes.stop());
+  }
   const { nodeAddresses } = addresses;
   const uplink: Uplink = new Uplink({
     mesh,
