@@ -160,6 +160,7 @@ export const MAY_IMPORT: Readonly<Record<string, readonly string[]>> = {
     'src/actors',
     'src/lib',
     'src/contracts',
+    'src/health',
     'src/mesh',
     'src/consensus',
     'src/control',

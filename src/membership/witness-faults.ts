@@ -9,15 +9,17 @@ import { isDeepStrictEqual } from 'node:util';
 import type { Consensus, ConsensusStatus } from '../consensus/types.ts';
 import type { Clock, Timer } from '../lib/clock.ts';
 import { messageOf } from '../lib/errors.ts';
+import { isRecord } from '../lib/is-record.ts';
 import type { Logger } from '../lib/logger.ts';
 import type { JoinableMesh } from '../mesh/mesh.ts';
 import type { PeerInfo } from '../mesh/types.ts';
 import { internalKey } from '../store/keys.ts';
 import type { Store, StoreReader } from '../store/types.ts';
 import { followMembers, putRecord, readMembers } from './members.ts';
+import { DESCRIPTORS_METHOD, DESCRIPTORS_PERIOD_MS } from './witness-protocol.ts';
 
 export type WitnessFaultsComponents = {
-  readonly mesh: Pick<JoinableMesh, 'self' | 'incarnation' | 'peers'>;
+  readonly mesh: Pick<JoinableMesh, 'self' | 'incarnation' | 'peers' | 'serve'>;
   readonly consensus: Pick<Consensus, 'status'>;
   readonly store: Store;
   readonly clock: Clock;
@@ -25,7 +27,7 @@ export type WitnessFaultsComponents = {
 };
 
 /** `standing`: the witness lags, and acknowledges no further entry. */
-type Fault = 'cut' | 'relayed' | 'standing';
+type Fault = 'cut' | 'relayed' | 'standing' | 'descriptors';
 
 /** The findings of one process of a replica, by the peer id of the witness. */
 type FaultsRecord = {
@@ -37,15 +39,20 @@ type FaultsRecord = {
 type Watched = {
   link?: { readonly fault: Fault | undefined; readonly sinceMs: number };
   progress?: { readonly match: number | undefined; readonly sinceMs: number };
+  /** When the witness last reported that it has no free file descriptor. */
+  exhaustedMs?: number | undefined;
 };
 
 const CHECK_MS = 2_000;
 /** How long a fault must last. A snapshot shows no progress until it ends, so it gets longer. */
 const FAULT_MS = { usual: 10_000, snapshot: 120_000 };
+/** A witness that restarts does not withdraw its report, so the report expires. */
+const EXHAUSTED_MS = 2.5 * DESCRIPTORS_PERIOD_MS;
 const PREDICATES: Readonly<Record<Fault, (replica: string) => string>> = {
   cut: (replica) => `has no link to ${replica}`,
   relayed: (replica) => `reaches ${replica} only through another node`,
   standing: () => 'stores no new entries: its disk hangs, or its link loses large packets',
+  descriptors: () => 'can open no file or connection; raise its limit of open files',
 };
 
 const keyOf = (replica: string): string => internalKey('witness-faults', replica);
@@ -103,6 +110,13 @@ export function watchWitnessFaults(components: WitnessFaultsComponents): () => v
     });
     isWriting = false;
   }
+  mesh.serve(DESCRIPTORS_METHOD, async (body, from) => {
+    // Only witnesses are watched, so the report of any other peer is ignored.
+    const state = watched.get(from);
+    const isExhausted = isRecord(body) && body['isExhausted'] === true;
+    if (state !== undefined) state.exhaustedMs = isExhausted ? clock.monotonicMs() : undefined;
+    return {};
+  });
   const unfollow = followMembers(store, ({ witnesses }) => {
     hasWitnesses = witnesses !== undefined;
     if (hasWitnesses) timer ??= clock.after(CHECK_MS, check);
@@ -129,6 +143,7 @@ function observe(state: Watched, { link, status, nowMs }: Observation): Fault | 
   if (match === undefined || state.progress?.match !== match) {
     state.progress = { match, sinceMs: nowMs };
   }
+  if (nowMs - (state.exhaustedMs ?? -Infinity) < EXHAUSTED_MS) return 'descriptors';
   if (fault !== undefined && nowMs - state.link.sinceMs >= FAULT_MS.usual) return fault;
   const limitMs = progress?.state === 'snapshot' ? FAULT_MS.snapshot : FAULT_MS.usual;
   return nowMs - state.progress.sinceMs >= limitMs ? 'standing' : undefined;

@@ -12,6 +12,12 @@ import { isRecord } from '../lib/is-record.ts';
 export const PEERS_METHOD = 'witness.peers';
 /** From a witness, with an `Announcement`: once for each of its starts. */
 export const ANNOUNCE_METHOD = 'witness.announce';
+/**
+ * From a witness, with `{ isExhausted }`: in every period in which it has no free file descriptor,
+ * and once when it has one again.
+ */
+export const DESCRIPTORS_METHOD = 'witness.descriptors';
+export const DESCRIPTORS_PERIOD_MS = 10_000;
 /** From a witness that asks for its own removal. */
 export const WITNESS_LEAVE_METHOD = 'witness.leave';
 /** The RPC method that informs a node or a witness of its removal, while it is still connected. */

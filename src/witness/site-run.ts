@@ -30,6 +30,7 @@ import {
 } from '../membership/witness-protocol.ts';
 import { checkClaim, nextStart, type Refusal } from '../mesh/introduction.ts';
 import { createMesh, type MeshComponents, type MeshNode } from '../mesh/mesh.ts';
+import { watchDescriptors } from './descriptor-watch.ts';
 import { GUARD_RUNTIME_DIR } from './service-paths.ts';
 import { meshOptionsOf, type SavedSite, sitePaths } from './site-file.ts';
 
@@ -167,6 +168,7 @@ export class SiteRun {
     this.#compareClocks();
     this.#admit();
     void this.#announce();
+    void watchDescriptors({ mesh, clock: this.#components.clock }, this.#stopping.signal);
   }
 
   #compareClocks(): void {

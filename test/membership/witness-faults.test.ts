@@ -31,7 +31,11 @@ async function bench(t: Test) {
     } as unknown as ConsensusStatus;
   };
   const peers = () => [{ peer: 'w', ...world.link, witness: true as const, addresses: [] }];
-  const mesh = { self: 'a', incarnation: 'first', peers };
+  type Handler = (body: unknown, from: string) => unknown;
+  const handlers: Handler[] = [];
+  const serve = (_: string, handler: Handler) => void handlers.push(handler);
+  const report = (isExhausted: boolean, from = 'w') => handlers[0]?.({ isExhausted }, from);
+  const mesh = { self: 'a', incarnation: 'first', peers, serve: serve as never };
   await putMember(store, MEMBER);
   t.teardown(watchWitnessFaults({ mesh, consensus: { status }, store, clock, log }));
   t.equal(clock.msToNext(), undefined, 'no timer runs without a witness');
@@ -45,7 +49,7 @@ async function bench(t: Test) {
     }
     return readWitnessFaults(store, new Set(['a'])).get('w');
   };
-  return { store, world, faultAfter };
+  return { store, world, faultAfter, report };
 }
 
 t.test('witness faults: a witness that stores nothing is named, until it does again', async (t) => {
@@ -64,6 +68,20 @@ t.test('witness faults: a witness that stores nothing is named, until it does ag
   ]);
   world.match++;
   t.equal(await faultAfter(3), undefined);
+});
+
+t.test('witness faults: a report of no descriptors counts until it ends or expires', async (t) => {
+  const { faultAfter, report } = await bench(t);
+  await faultAfter(2);
+  report(true, 'b');
+  t.equal(await faultAfter(3), undefined, 'only a witness can report');
+  report(true);
+  t.match(await faultAfter(3), /^can open no file/);
+  report(false);
+  t.equal(await faultAfter(3), undefined);
+  report(true);
+  t.ok(await faultAfter(20));
+  t.equal(await faultAfter(8), undefined);
 });
 
 t.test('witness faults: a slow witness has none', async (t) => {
