@@ -2,9 +2,12 @@
 
 import type { ServerResponse } from 'node:http';
 import { Http2ServerResponse } from 'node:http2';
+import type { Writable } from 'node:stream';
+import { type Clock, systemClock } from '../../lib/clock.ts';
 import { parseJson } from '../../lib/exact-json.ts';
 import { encodeProtobuf } from '../protobuf/envelope.ts';
 import type { StatusObject } from '../types.ts';
+import { drained } from './drain.ts';
 import { observerOf } from './exchange.ts';
 import { acceptsGzip, compress, GZIP_BYTES_MIN } from './gzip.ts';
 import { PROTOBUF, prefersProtobuf, type Representation } from './negotiate.ts';
@@ -92,7 +95,7 @@ function write(
   headers.push('Content-Length', String(length));
   writeHead(response, code, headers);
   if (length > PIECE_BYTES) {
-    writePieces(response, piecesOf(parts));
+    writePieces(response, piecesOf(parts), systemClock);
     return;
   }
   const [only] = parts;
@@ -105,12 +108,18 @@ function write(
   response.end();
 }
 
-/** Writes the pieces as fast as the client reads them, and ends the response. */
-function writePieces(response: ServerResponse, pieces: Iterator<Buffer>): void {
+/**
+ * Writes the pieces as fast as the client reads them, and ends the response. A client that stops
+ * reading is disconnected, because its body would otherwise stay in memory and in the list budget.
+ */
+export function writePieces(response: Writable, pieces: Iterator<Buffer>, clock: Clock): void {
   response.cork();
   for (let next = pieces.next(); !next.done; next = pieces.next()) {
     if (response.write(next.value)) continue;
-    response.once('drain', () => writePieces(response, pieces));
+    drained(response, clock).then(
+      () => writePieces(response, pieces, clock),
+      () => response.destroy(),
+    );
     response.uncork();
     return;
   }
