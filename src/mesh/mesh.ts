@@ -24,7 +24,7 @@ import type { Roles } from './link-pace.ts';
 import { type MeshFacts, registerMeshMetrics } from './mesh-metrics.ts';
 import { NonMembers } from './non-members.ts';
 import type { OnDemandMesh, OnDemandPeer } from './on-demand.ts';
-import { ECHO_METHOD } from './packet-size-watch.ts';
+import { ECHO_METHOD } from './packet-size-test.ts';
 import { PathTable } from './path-table.ts';
 import type { PathListener, PathMesh, PeerPath } from './paths.ts';
 import { PeerAddresses, type PeerAddressesOptions } from './peer-addresses.ts';

@@ -24,14 +24,15 @@ export interface OnDemandMesh {
   onSilence(listener: (peer: PeerId, silentMs: number) => void): () => void;
 }
 
-const RELAY_NAMES = ['mesh.relay-offer', '/libp2p/circuit/relay/0.2.0/hop'];
+const MESH_NAMES = ['mesh.echo', 'mesh.relay-offer', '/libp2p/circuit/relay/0.2.0/hop'];
 
 /**
- * True for the methods `worker.*`, the protocols `/skein/worker/*`, and those that ask for a relay.
- * Whatever else a node serves is closed to workers, so that a new method cannot be open by oversight.
+ * True for the methods `worker.*`, the protocols `/skein/worker/*`, the echo, and requests for a
+ * relay. Whatever else a node serves is closed to workers, so that a new method cannot be open by
+ * oversight.
  */
 export function isOpenToWorkers(name: string): boolean {
   return (
-    RELAY_NAMES.includes(name) || name.startsWith('worker.') || name.startsWith('/skein/worker/')
+    MESH_NAMES.includes(name) || name.startsWith('worker.') || name.startsWith('/skein/worker/')
   );
 }

@@ -31,7 +31,7 @@ import { VotersFreeSpace } from '../membership/voters-free-space.ts';
 import { readExchangeKey } from '../mesh/identity-keys.ts';
 import type { Refusal } from '../mesh/introduction.ts';
 import type { JoinableMesh } from '../mesh/mesh.ts';
-import { PacketSizeWatch } from '../mesh/packet-size-watch.ts';
+import { watchPacketSizes } from '../mesh/packet-size-watch.ts';
 import { followPhase } from '../rotation/record.ts';
 import { followWitnessKeys } from '../rotation/witness-keys.ts';
 import { cidrsOf } from '../settings/cluster-cidrs.ts';
@@ -151,7 +151,7 @@ export async function openCluster(
   void consensus.replayed.then(() => thread.followSightings((seen) => refusedPeers.observe(seen)));
   const site = new SiteOverlaps(components, await guardedRanges(cluster, config.cniConfDir));
   await site.refresh();
-  const packetSizes = new PacketSizeWatch({ ...components, mesh });
+  const endPacketSizes = watchPacketSizes({ ...components, mesh });
   return {
     ...completeAddresses(config.advertiseAddress, cidrsOf(cluster).clusterCidrs),
     cluster,
@@ -164,7 +164,7 @@ export async function openCluster(
       unfollowFacts();
       unfollowKeys();
       refusedPeers.stop();
-      packetSizes.stop();
+      endPacketSizes();
     },
     state,
     supersession,

@@ -58,6 +58,7 @@ t.test(
   async (t) => {
     const { replica, worker, ask, open } = await pair(t);
     await t.rejects(ask('node.who'), { code: 'not-admitted', message: /not open to workers/ });
+    await t.resolves(ask('mesh.echo'), 'but it may test its link');
     t.strictSame([await echoes(open(ECHO)), await echoes(open('/skein/echo/1'))], [true, false]);
     t.equal(await replica.request(worker.self, 'node.who', null, within), replica.self);
     t.ok(await echoes(replica.openStream(worker.self, '/skein/echo/1', within)));

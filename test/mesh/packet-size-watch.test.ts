@@ -1,13 +1,13 @@
 import t from 'tap';
 import { SkeinError } from '../../src/lib/errors.ts';
-import { PacketSizeWatch } from '../../src/mesh/packet-size-watch.ts';
+import { watchPacketSizes } from '../../src/mesh/packet-size-watch.ts';
 import type { PeerEvent } from '../../src/mesh/types.ts';
 import { VirtualClock } from '../support/virtual-clock.ts';
 
 /** `narrow` loses large requests, `clogged` all of them, and `old` does not serve the method. */
 type Path = 'good' | 'narrow' | 'clogged' | 'old' | 'metered';
 
-function bench(paths: Record<string, Path>, options = {}) {
+function bench(paths: Record<string, Path>) {
   const clock = new VirtualClock();
   const state = { detail: undefined as string | undefined, asked: [] as string[] };
   let emit = (_: PeerEvent) => {};
@@ -33,7 +33,7 @@ function bench(paths: Record<string, Path>, options = {}) {
   const note = (_: string, detail: string | undefined) => {
     state.detail = detail;
   };
-  const watch = new PacketSizeWatch({ mesh, clock, evidence: { note } }, options);
+  const stop = watchPacketSizes({ mesh, clock, evidence: { note } });
   const run = async (seconds: number) => {
     for (let left = seconds; left > 0; left--) {
       await new Promise(setImmediate);
@@ -46,7 +46,7 @@ function bench(paths: Record<string, Path>, options = {}) {
     clock.advance(downMs);
     emit({ kind: 'connected', peer: 'a' });
   };
-  return { clock, watch, state, run, flap };
+  return { clock, stop, state, run, flap };
 }
 
 t.test('packet sizes: a node that loses large packets says so, until they pass', async (t) => {
@@ -61,17 +61,6 @@ t.test('packet sizes: a node that loses large packets says so, until they pass',
   await run(20);
   t.equal(state.detail, undefined);
   t.equal(clock.msToNext(), undefined, 'the tests have ended');
-});
-
-t.test('packet sizes: a worker tests although the other end has closed the link', async (t) => {
-  const { watch, state, run, flap } = bench(
-    { a: 'clogged', b: 'narrow' },
-    { suspectsEveryLoss: true },
-  );
-  flap({});
-  await run(3);
-  t.match(state.detail, /check the MTU/);
-  watch.stop();
 });
 
 t.test('packet sizes: the symptom ends when no peer is left to test', async (t) => {
@@ -92,13 +81,13 @@ for (const [what, paths] of Object.entries<Record<string, Path>>({
   'small packets are lost too': { a: 'clogged', b: 'clogged' },
 })) {
   t.test(`packet sizes: a node does not blame itself if ${what}`, async (t) => {
-    const { watch, state, run, flap } = bench(paths);
+    const { stop, state, run, flap } = bench(paths);
     for (let round = 0; round < 5; round++) {
       flap();
       await run(4);
       t.equal(state.detail, undefined);
     }
-    watch.stop();
+    stop();
   });
 }
 
@@ -108,4 +97,11 @@ t.test('packet sizes: a restart or a long outage of a peer causes no test', asyn
   flap({ silentMs: 1750 }, 60_000);
   await run(10);
   t.same(state.asked, []);
+});
+
+t.test('packet sizes: the tests end if the link is down altogether', async (t) => {
+  const { clock, run, flap } = bench({ a: 'clogged', b: 'clogged' });
+  flap();
+  await run(20);
+  t.equal(clock.msToNext(), undefined);
 });

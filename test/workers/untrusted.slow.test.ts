@@ -3,6 +3,7 @@
 import { glob, readFile } from 'node:fs/promises';
 import t from 'tap';
 import { messageOf } from '../../src/lib/errors.ts';
+import { ECHO_METHOD } from '../../src/mesh/packet-size-test.ts';
 import { RelayedMesh } from '../../src/mesh/relay/relayed-mesh.ts';
 import { keyOf } from '../../src/workers/followed.ts';
 import { until } from '../support/until.ts';
@@ -104,7 +105,7 @@ t.test(
 );
 
 t.test('untrusted: every other method is refused', async (t) => {
-  const closed = methods.filter((name) => ![...OPEN, RELAY_OFFER].includes(name));
+  const closed = methods.filter((name) => ![...OPEN, RELAY_OFFER, ECHO_METHOD].includes(name));
   const served = [];
   for (const name of closed) {
     const outcome = await own.request(mesh.self, name, {}, within).then(String, messageOf);

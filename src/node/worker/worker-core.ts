@@ -14,7 +14,6 @@ import { guardedRanges, SiteOverlaps } from '../../membership/site-overlaps.ts';
 import { multicastBeacon } from '../../mesh/beacon-socket.ts';
 import { loadIdentity } from '../../mesh/identity.ts';
 import { createMesh, type MeshNode } from '../../mesh/mesh.ts';
-import { PacketSizeWatch } from '../../mesh/packet-size-watch.ts';
 import { purgeFormerReplica } from '../../recovery/snapshots/purge-snapshots.ts';
 import { cidrsOf } from '../../settings/cluster-cidrs.ts';
 import {
@@ -28,6 +27,7 @@ import {
 import { sendBeacons } from '../../workers/worker/beacons.ts';
 import { createCopy } from '../../workers/worker/copy.ts';
 import { WORKER_START, type WorkerEnd, WorkerMembership } from '../../workers/worker/membership.ts';
+import { testPacketSizesIfOutdated } from '../../workers/worker/packet-sizes.ts';
 import { SavedCopy } from '../../workers/worker/saved-copy.ts';
 import { Uplink } from '../../workers/worker/uplink.ts';
 import { returnToZone } from '../../workers/worker/zone-return.ts';
@@ -78,11 +78,9 @@ export async function openWorker(starting: Starting, report: () => Report): Prom
     config.peers,
   );
   stops.add('membership', () => membership.stop());
-  // A metered worker saves the test's traffic. Its state still becomes outdated with a wrong MTU.
-  if (config.link !== 'metered') {
-    const packetSizes = new PacketSizeWatch({ ...shared, mesh }, { suspectsEveryLoss: true });
-    stops.add('test of packet sizes', async () => packetSizes.stop());
-  }
+  const peers = () => (config.link === 'metered' ? undefined : membership.homes());
+  const endPacketSizes = testPacketSizesIfOutdated({ ...shared, mesh, peers });
+  stops.add('test of packet sizes', async () => endPacketSizes());
   const { nodeAddresses } = addresses;
   const uplink: Uplink = new Uplink({
     mesh,
