@@ -115,7 +115,13 @@ export function createNodeAgents(deps: NodeAgentsDeps, options: NodeAgentsOption
   const routed = { ...deps, client, members: { ...deps.members, followOutOfReach } };
   const proxy = createProxyAgent({ ...routed, kernel: openProxyKernel(deps) }, options.network);
   const network = createNetworkAgent(
-    { ...deps, publish: proxy.setHostPorts, siteChanged: proxy.addressesChanged, warn: proxy.warn },
+    {
+      ...deps,
+      publish: proxy.setHostPorts,
+      siteChanged: proxy.addressesChanged,
+      warn: proxy.warn,
+      forwardingRefusal: proxy.forwardingRefusal,
+    },
     options.network,
   );
   const { policy, podNetwork } = policyAround(network.pods, deps, options.policy);

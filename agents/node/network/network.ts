@@ -22,7 +22,7 @@ import { monitorLinks } from './link-monitor.ts';
 import { hostLinks } from './links.ts';
 import { createPodNetwork, type PodNetworkAgent, type PodNetworkDeps } from './pod-network.ts';
 import { hostNetwork } from './probes/checks.ts';
-import { Prober } from './probes/prober.ts';
+import { Prober, type ProberDeps } from './probes/prober.ts';
 import type { PeerView } from './probes/verdict.ts';
 import { builtInReservations } from './reservations.ts';
 import { NodeRoutes, type RoutesOptions } from './routes.ts';
@@ -31,7 +31,8 @@ import { enableForwarding } from './sysctls.ts';
 import { type EncryptionOptions, loadEncryption, openEncryption } from './wireguard/open.ts';
 
 export type NetworkDeps = NodeAgentDeps &
-  SiteDeps & {
+  SiteDeps &
+  Pick<ProberDeps, 'forwardingRefusal'> & {
     readonly members: Pick<
       Members,
       | 'get'

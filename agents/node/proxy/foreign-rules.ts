@@ -34,6 +34,8 @@ export interface ForwardAdmission {
    * that block it. Never rejects.
    */
   check(podCidrs: readonly string[]): Promise<void>;
+  /** `cause; remedy` if the last check found a chain that blocks the traffic between pods. */
+  refusal(): string | undefined;
   /** Removes what `check` added. */
   withdraw(): Promise<void>;
 }
@@ -91,6 +93,7 @@ export function forwardAdmission(deps: AdmissionDeps, family: IpFamily): Forward
         log.warn({ error: messageOf(error) }, 'the rules of other firewalls could not be read');
       }
     },
+    refusal: () => reported || undefined,
     async withdraw() {
       await admit([]);
     },

@@ -67,6 +67,8 @@ export interface ProxyAgent extends NodeAgent {
   addressesChanged(): void;
   /** Records a Warning event of this Node. */
   warn(reason: string, message: string): void;
+  /** `cause; remedy` while another firewall blocks the traffic between pods. */
+  forwardingRefusal(): string | undefined;
   /** Resolves after the next check of the tables and of other firewalls, which it brings forward. */
   verify(): Promise<unknown>;
 }
@@ -92,6 +94,8 @@ const AGENT = { name: 'proxy', manager: 'skein-network', account: 'system:kube-p
  */
 const BATCH_MS = 1;
 const BATCH_MS_MAX = 200;
+/** A node that forwards nothing gets no new pods, so the repair of its firewall is noticed soon. */
+const RECHECK_MS = 10_000;
 /** Health checks fail after this many refused transactions in a row: the rebuild failed too. */
 const FAILURES_UNHEALTHY = 2;
 
@@ -118,6 +122,7 @@ export function createProxyAgent(deps: ProxyDeps, options: ProxyOptions): ProxyA
       // Rejects only when the agent has stopped.
       agent.ask(async (proxy) => proxy.warn(reason, message)).catch(() => {});
     },
+    forwardingRefusal: () => agent.current?.forwardingRefusal(),
     verify: () => agent.ask(({ checks }) => checks.sync()),
   };
 }
@@ -297,7 +302,14 @@ class ServiceProxy {
     this.#api.verify();
     await this.#openLocalhost();
     for (const admission of this.#admissions) await admission.check(this.#podCidrs);
-    return { kind: 'again', afterMs: this.#options.verifyMs ?? 30_000 };
+    const { verifyMs = 30_000 } = this.#options;
+    const isRefused = this.forwardingRefusal() !== undefined;
+    return { kind: 'again', afterMs: isRefused ? Math.min(verifyMs, RECHECK_MS) : verifyMs };
+  }
+
+  /** See `ProxyAgent.forwardingRefusal`. */
+  forwardingRefusal(): string | undefined {
+    return this.#admissions.map((admission) => admission.refusal()).find(Boolean);
   }
 
   /**

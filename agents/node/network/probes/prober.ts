@@ -7,10 +7,12 @@ import { findCondition } from '../../../../src/resources/common/conditions.ts';
 import type { Node } from '../../../../src/resources/generated/kinds.ts';
 import { NETWORK_UNAVAILABLE } from '../../../common/host-state.ts';
 import type { NodeAgentContext } from '../../common/node-agent.ts';
-import { writeCondition } from '../../common/node-condition.ts';
+import { type ConditionState, writeCondition } from '../../common/node-condition.ts';
+import { networkFaultOf } from '../../common/node-faults.ts';
 import { type CheckDeps, checkPeer, probeBack } from './checks.ts';
 import { choosePeers, type Peer, peerOf, ringOf } from './peers.ts';
 import {
+  forwardingRefused,
   likelyToAnswer,
   OWN_REASONS,
   type PeerView,
@@ -26,6 +28,8 @@ export type ProberDeps = CheckDeps &
     readonly hasOwnCni: () => Promise<boolean>;
     /** True for a node that pays for its traffic, which may be this one. */
     readonly isMetered: (node: string) => boolean;
+    /** `cause; remedy` while another firewall blocks the traffic between pods. Default: none. */
+    readonly forwardingRefusal?: (() => string | undefined) | undefined;
   };
 
 export type ProberOptions = TunnelSettings & {
@@ -56,6 +60,8 @@ export class Prober {
   #rounds = 0;
   /** The results of the last round. */
   #results: readonly Result[] = [];
+  /** Set while a firewall of this node refuses the packets of pods. */
+  #refused: ConditionState | undefined;
   /** True while no round is scheduled, because there is no peer. */
   #isAlone = false;
 
@@ -83,7 +89,7 @@ export class Prober {
 
   /** `cause; remedy` while probes fail. */
   get problem(): string | undefined {
-    return this.#verdicts.problem;
+    return this.#verdicts.problem ?? this.#refused?.message;
   }
 
   /**
@@ -102,8 +108,8 @@ export class Prober {
     await this.#round(signal);
     signal.throwIfAborted();
     const isWritten = await this.#publish();
-    const { verdict, isPending } = this.#verdicts;
-    this.#isAlone = isWritten && verdict === WORKS && this.#ring().length === 0;
+    const { isPending } = this.#verdicts;
+    this.#isAlone = isWritten && this.#verdict() === WORKS && this.#ring().length === 0;
     if (this.#isAlone) return { kind: 'done' };
     return { kind: 'again', afterMs: isPending ? CONFIRMATION_DELAY_MS : this.#intervalMs() };
   }
@@ -130,17 +136,38 @@ export class Prober {
   async #round(signal: AbortSignal): Promise<void> {
     const self = this.#peer(this.#deps.nodeName);
     if (self === undefined) return;
-    const ring = (await this.#deps.hasOwnCni()) ? [] : this.#candidates();
+    const hasOwnCni = await this.#deps.hasOwnCni();
+    const ring = hasOwnCni ? [] : this.#candidates();
     const peers = this.#choose(ring);
     const results = await Promise.all(peers.map((peer) => checkPeer(this.#deps, peer, signal)));
     this.#rounds++;
     this.#results = results;
     this.#verdicts.evaluate(self, results, new Set(ring.map(({ metadata }) => metadata.name)));
+    this.#refused = hasOwnCni ? undefined : this.#findRefusal(self);
+  }
+
+  /** A cluster of one has no better node for its pods, and gets only the proxy's event. */
+  #findRefusal(self: Peer): ConditionState | undefined {
+    const refusal = this.#deps.forwardingRefusal?.();
+    if (refusal === undefined || this.#nodes.list().length < 2) return undefined;
+    const healthy = this.#results
+      .filter(
+        ({ kind, peer: { name } }) =>
+          kind === 'reached' && !networkFaultOf(this.#nodes.get({ name })),
+      )
+      .map(({ peer }) => peer);
+    return forwardingRefused(self, healthy, refusal);
+  }
+
+  /** A node that is cut off has the more serious fault. Undefined until a round is conclusive. */
+  #verdict(): ConditionState | undefined {
+    const { verdict } = this.#verdicts;
+    return verdict?.status === 'True' ? verdict : (this.#refused ?? verdict);
   }
 
   /** Resolves with false if a write has failed; the next round repeats it. */
   async #publish(): Promise<boolean> {
-    const { verdict } = this.#verdicts;
+    const verdict = this.#verdict();
     const node = this.#nodes.get({ name: this.#deps.nodeName });
     if (node === undefined || verdict === undefined) return true;
     const present = findCondition(node, NETWORK_UNAVAILABLE);

@@ -41,6 +41,7 @@ export const OWN_REASONS = [
   WORKS.reason,
   'AddressUnreachable',
   'TunnelBlocked',
+  'ForwardingRefused',
   'SomeNodesUnreachable',
 ];
 
@@ -124,6 +125,20 @@ export class Verdicts {
     this.#verdict =
       lasting.length === 0 ? WORKS : { status: 'False', reason: 'SomeNodesUnreachable', message };
   }
+}
+
+/**
+ * The condition of a node whose own firewall refuses the packets of pods. The probes do not show
+ * that fault, because they end at a node and are not forwarded. `healthy` are the peers that have
+ * answered, and report no fault of their own pod network.
+ */
+export function forwardingRefused(
+  self: Peer,
+  healthy: readonly Peer[],
+  message: string,
+): ConditionState {
+  const hasWitness = healthy.some(({ takesPods }) => takesPods || !self.takesPods);
+  return { status: hasWitness ? 'True' : 'Unknown', reason: 'ForwardingRefused', message };
 }
 
 /**

@@ -73,6 +73,7 @@ t.test('foreign: firewalld, which refuses by a rule, is reported with what helps
   await admission.check([CIDR]);
   await admission.check([CIDR]);
   t.equal(reports.length, 1, 'once');
+  t.equal(admission.refusal(), reports[0]);
   t.match(reports[0], /\(inet firewalld filter_FORWARD\)/);
   t.match(reports[0], `firewall-cmd --permanent --zone=trusted --add-source=${CIDR}`);
   await nftables.run(firewalld(`ip saddr ${CIDR} goto filter_FWD_trusted`));
@@ -90,6 +91,7 @@ t.test('foreign: firewalld, which refuses by a rule, is reported with what helps
   await nftables.run(firewalld('ip saddr 10.0.0.0/8 accept'));
   await admission.check([CIDR]);
   t.equal(reports.length, 3, 'a wider range admits the pods');
+  t.equal(admission.refusal(), undefined);
   await nftables.run(firewalld('iifname "veth*" accept'));
   await admission.check([CIDR]);
   t.equal(reports.length, 3, 'and so do their links');

@@ -35,6 +35,29 @@ t.test('probes: a node that reaches only a metered one is not taken for isolated
   ]);
 });
 
+t.test(
+  'probes: a node whose firewall forwards nothing is blamed, unless all are alike',
+  async (t) => {
+    const site = new SimulatedSite(t, 3);
+    site.refusing.add(3);
+    t.strictSame(await site.pass(100), ['n3 True ForwardingRefused']);
+    t.equal(site.messageOf(3), 'a firewall; open it');
+    site.refusing.add(1).add(2);
+    await site.pass(40);
+    t.strictSame(
+      [1, 2, 3].map((number) => site.statusOf(number)),
+      ['Unknown', 'Unknown', 'Unknown'],
+    );
+    t.strictSame(await site.pass(100), [], 'and the conditions do not flap');
+    site.refusing.clear();
+    await site.pass(11);
+    t.strictSame(
+      [1, 2, 3].map((number) => site.statusOf(number)),
+      ['False', 'False', 'False'],
+    );
+  },
+);
+
 t.test('probes: a cluster of one runs no timer until a node joins', async (t) => {
   const site = new SimulatedSite(t, 1);
   await site.pass(5);

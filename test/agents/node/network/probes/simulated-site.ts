@@ -22,6 +22,8 @@ export class SimulatedSite {
   /** Nodes that do not serve the request to probe back. */
   readonly older = new Set<number>();
   readonly metered = new Set<number>();
+  /** Nodes with a firewall that refuses forwarded packets. */
+  readonly refusing = new Set<number>();
   syns = 0;
   /** Those from or to a metered node. */
   meteredSyns = 0;
@@ -91,6 +93,10 @@ export class SimulatedSite {
     return this.#node(number).status?.conditions?.find(({ type }) => type !== 'Ready')?.message;
   }
 
+  statusOf(number: number): string | undefined {
+    return this.#node(number).status?.conditions?.find(({ type }) => type !== 'Ready')?.status;
+  }
+
   problemOf(number: number): string | undefined {
     return this.#running.get(number)?.current?.problem;
   }
@@ -120,13 +126,17 @@ export class SimulatedSite {
 
   #portsOf(
     self: number,
-  ): Pick<ProberDeps, 'hasOwnCni' | 'isMetered' | 'apiPortOf' | 'network' | 'ask'> {
+  ): Pick<
+    ProberDeps,
+    'hasOwnCni' | 'isMetered' | 'forwardingRefusal' | 'apiPortOf' | 'network' | 'ask'
+  > {
     const { clock } = this;
     const addressOf = (number: number) => this.#node(number).status?.addresses?.[0]?.address;
     const isRight = (number: number) => addressOf(number) === `10.0.0.${number}`;
     return {
       hasOwnCni: async () => false,
       isMetered: (name) => this.metered.has(Number(name.slice(1))),
+      forwardingRefusal: () => (this.refusing.has(self) ? 'a firewall; open it' : undefined),
       apiPortOf: () => 6443,
       network: {
         answers: async (address) => {
