@@ -117,8 +117,8 @@ export const CONTAINER_EFFECTS: Effects<ContainerAction, PodScope> = {
         await stopContainer(scope.services, target, action, signal);
         return readExit(scope, { name, id, stopped: true }, signal);
       },
-      (exited) => exited ?? { kind: 'stop-failed', name, id, failure: 'still running' },
-      (error) => ({ kind: 'stop-failed', name, id, failure: messageOf(error) }),
+      (exited) => exited ?? stopFailed(scope, { name, id }, 'still running'),
+      (error) => stopFailed(scope, { name, id }, messageOf(error)),
     );
   },
 
@@ -130,7 +130,7 @@ export const CONTAINER_EFFECTS: Effects<ContainerAction, PodScope> = {
         return readExit(scope, { name, id, stopped: true }, signal);
       },
       (exited) => exited ?? { kind: 'sync' },
-      (error) => ({ kind: 'stop-failed', name, id, failure: messageOf(error) }),
+      (error) => stopFailed(scope, { name, id }, messageOf(error)),
     );
   },
 
@@ -185,6 +185,17 @@ function recordKilling(scope: PodScope, name: string, reason: StopReason): void 
     probeFailed && container && shouldRestart(scope.record, container, SIGKILL_EXIT_CODE);
   const message = `${KILLING_MESSAGES[reason](name)}${restarts ? ', will be restarted' : ''}`;
   recordEvent(scope, name, { type: 'Normal', reason: 'Killing', message });
+}
+
+/** Records the kubelet's event for a container that does not stop, and returns the message. */
+function stopFailed(
+  scope: PodScope,
+  run: { readonly name: string; readonly id: string },
+  failure: string,
+): PodMessage {
+  const message = `Container ${run.name} does not stop: ${failure}`;
+  recordEvent(scope, run.name, { type: 'Warning', reason: 'FailedKillPod', message });
+  return { kind: 'stop-failed', ...run, failure };
 }
 
 function recordEvent({ services, record }: PodScope, name: string, event: EventText): void {

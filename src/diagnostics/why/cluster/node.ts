@@ -240,10 +240,10 @@ function processDown(name: string): Finding {
   return {
     severity: 'error',
     reason: 'ProcessDown',
-    cause: `The Skein process on node ${name} is down; its host answers, so its pods still serve`,
+    cause: `The Skein process on node ${name} is down or stuck; its host answers, so its pods still serve`,
     remedies: [
-      { text: `On ${name}, read why it stopped`, command: 'journalctl -u skein -n 50' },
-      { text: `On ${name}, start it`, command: 'systemctl restart skein' },
+      { text: `On ${name}, read its last messages`, command: 'journalctl -u skein -n 50' },
+      { text: `On ${name}, restart it`, command: 'systemctl restart skein' },
     ],
   };
 }

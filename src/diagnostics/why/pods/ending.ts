@@ -7,7 +7,7 @@ import { kubectl } from '../common/commands.ts';
 import { type Finding, fine, msSince, PATIENCE_MS } from '../common/diagnosis.ts';
 import { refOf, refTo } from '../common/refs.ts';
 import { explainExit } from './exits.ts';
-import { containerCases, lastEvent, type PodCase } from './pod-case.ts';
+import { containerCases, excerpt, lastEvent, type PodCase } from './pod-case.ts';
 import { explainRejection } from './rejection.ts';
 import { changeSpec, editCommand } from './remedies.ts';
 
@@ -86,6 +86,14 @@ export function explainTermination(of: PodCase, ofNode: Finding | undefined): Fi
   if (ofNode && Number(grace) > 0) {
     const cause = `${ofNode.cause}; the pod stays Terminating until the node confirms its end`;
     return { ...ofNode, cause, remedies: [...(ofNode.remedies ?? []), force] };
+  }
+  const failedKill = lastEvent(of, 'FailedKillPod');
+  if (isStuck && failedKill) {
+    const { nodeName } = pod.spec;
+    const cause = `${title} is stuck terminating on node ${nodeName}: ${excerpt(failedKill.message)}`;
+    const text = `On ${nodeName}, look for a container or a shim that hangs (state D or T)`;
+    const remedies = [{ text, command: 'ps -eo stat,pid,args' }, force];
+    return { severity: 'warning', reason: 'StuckTerminating', cause, remedies };
   }
   if (isStuck) {
     const cause = `${title} is stuck terminating: node ${pod.spec.nodeName} has not stopped its containers or unmounted its volumes`;

@@ -49,12 +49,18 @@ export function* explainSetUp(of: PodCase): Steps<Finding | undefined> {
   if (sandbox) {
     const why = excerpt(message.replace('Failed to create pod sandbox: ', ''));
     const command = kubectl('describe', refTo('Node', undefined, node));
+    const isOfSysctl =
+      Boolean(pod.spec.securityContext?.sysctls) && /sysctl|\/proc\/sys\//.test(message);
     const cause = `${title} cannot start: node ${node} cannot create its sandbox: ${why}`;
     return {
       severity,
       reason: 'SandboxFailed',
       cause,
-      remedies: [{ text: 'Look at the node', command }],
+      remedies: [
+        isOfSysctl
+          ? { text: 'Correct securityContext.sysctls of the pod' }
+          : { text: 'Look at the node', command },
+      ],
     };
   }
   const [, volume, why] = /for volume "(.*?)" : (.*)/s.exec(message) ?? [];

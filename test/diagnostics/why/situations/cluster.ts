@@ -136,7 +136,7 @@ export const CLUSTER: readonly Situation[] = [
     name: 'a Skein process is down',
     ...failing({ hostAnswers: true }),
     reason: 'ProcessDown',
-    cause: /Skein process on node b is down; its host answers/,
+    cause: /Skein process on node b is down or stuck; its host answers/,
   },
   {
     name: 'a container runtime is down',

@@ -229,6 +229,29 @@ testSituations([
     mend: removeSolo,
   },
   {
+    name: 'a container of a deleted pod does not stop',
+    async setUp(scene) {
+      scene.nodes.kill('a');
+      scene.laterMs = 120_000;
+      await solo(scene, podSpec({}, { nodeName: 'a' }));
+      const { metadata } = await scene.client
+        .delete('Pod', key('solo'))
+        .then(() => scene.client.get('Pod', key('solo')));
+      await scene.client.create('Event', {
+        metadata: key('solo.1'),
+        involvedObject: { kind: 'Pod', ...key('solo'), uid: metadata.uid ?? '' },
+        type: 'Warning',
+        reason: 'FailedKillPod',
+        message: 'Container main does not stop: the kill call did not end',
+      });
+    },
+    subject: SOLO,
+    reason: 'StuckTerminating',
+    cause: /stuck terminating on node a: Container main does not stop: the kill call/,
+    command: /^ps /,
+    mend: removeSolo,
+  },
+  {
     name: 'a DaemonSet selects no node',
     controllers: ['daemonset'],
     setUp: ({ client }) =>

@@ -60,7 +60,10 @@ t.test('pods: a failed stop is retried until it succeeds', async (t) => {
   await node.podUntil('stubborn', 'is ready', isReady);
   runtime.fault('stop', 'stubborn', 'the daemon is confused');
   await remove(node, 'stubborn');
-  await new Promise((resolve) => setTimeout(resolve, 500));
+  t.match(
+    await node.eventUntil('stubborn', 'FailedKillPod'),
+    /does not stop: .*the daemon is confused/,
+  );
   t.ok(await node.pod('stubborn'), 'it is still there');
   runtime.heal();
   await node.podUntil('stubborn', 'is gone', isGone);
