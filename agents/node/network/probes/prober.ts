@@ -12,6 +12,7 @@ import { networkFaultOf } from '../../common/node-faults.ts';
 import { type CheckDeps, checkPeer, probeBack } from './checks.ts';
 import { choosePeers, type Peer, peerOf, ringOf } from './peers.ts';
 import {
+  FORWARDING_REFUSED,
   forwardingRefused,
   likelyToAnswer,
   OWN_REASONS,
@@ -82,7 +83,7 @@ export class Prober {
     deps.background(this.#nodes.whenSynced(deps.signal).then(begin));
     deps.defer(
       this.#nodes.subscribe((event) => {
-        if (this.#isAlone && ringOf([event.object], deps.nodeName).length > 0) begin();
+        if (this.#isAlone && this.#needsRounds(event.object)) begin();
       }),
     );
   }
@@ -109,9 +110,19 @@ export class Prober {
     signal.throwIfAborted();
     const isWritten = await this.#publish();
     const { isPending } = this.#verdicts;
-    this.#isAlone = isWritten && this.#verdict() === WORKS && this.#ring().length === 0;
+    const hasPeer = this.#nodes.list().some((node) => this.#needsRounds(node));
+    this.#isAlone = isWritten && this.#verdict() === WORKS && !hasPeer;
     if (this.#isAlone) return { kind: 'done' };
     return { kind: 'again', afterMs: isPending ? CONFIRMATION_DELAY_MS : this.#intervalMs() };
+  }
+
+  /**
+   * True if `node` is a reason to run rounds. A node that blames its own firewall is not probed, but
+   * it may compare itself with this node. So this node must notice if it gets the same firewall.
+   */
+  #needsRounds(node: Node): boolean {
+    const isRefusing = networkFaultOf(node)?.reason === FORWARDING_REFUSED;
+    return isRefusing || ringOf([node], this.#deps.nodeName).length > 0;
   }
 
   #intervalMs(): number {

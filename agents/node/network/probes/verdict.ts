@@ -36,12 +36,13 @@ export const WORKS: ConditionState = {
   reason: 'PodNetworkWorks',
   message: 'no probe of the pod network fails',
 };
+export const FORWARDING_REFUSED = 'ForwardingRefused';
 /** The reasons that the probes write. A condition with any other reason is another program's. */
 export const OWN_REASONS = [
   WORKS.reason,
   'AddressUnreachable',
   'TunnelBlocked',
-  'ForwardingRefused',
+  FORWARDING_REFUSED,
   'SomeNodesUnreachable',
 ];
 
@@ -138,7 +139,7 @@ export function forwardingRefused(
   message: string,
 ): ConditionState {
   const hasWitness = healthy.some(({ takesPods }) => takesPods || !self.takesPods);
-  return { status: hasWitness ? 'True' : 'Unknown', reason: 'ForwardingRefused', message };
+  return { status: hasWitness ? 'True' : 'Unknown', reason: FORWARDING_REFUSED, message };
 }
 
 /**

@@ -58,6 +58,18 @@ t.test(
   },
 );
 
+t.test('probes: a firewall that reaches all nodes one by one leaves none blamed', async (t) => {
+  const site = new SimulatedSite(t, 3);
+  site.refusing.add(1).add(2);
+  t.strictSame(await site.pass(100), ['n1 True ForwardingRefused', 'n2 True ForwardingRefused']);
+  site.refusing.add(3);
+  await site.pass(30);
+  t.strictSame(
+    [1, 2, 3].map((number) => site.statusOf(number)),
+    ['Unknown', 'Unknown', 'Unknown'],
+  );
+});
+
 t.test('probes: a cluster of one runs no timer until a node joins', async (t) => {
   const site = new SimulatedSite(t, 1);
   await site.pass(5);
