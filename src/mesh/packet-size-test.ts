@@ -55,7 +55,11 @@ export class PacketSizeTest {
 
   /** Starts the tests, unless they are running. */
   suspect(): void {
-    if (!this.#isTesting) void this.#testUntilPassed();
+    if (this.#isTesting) return;
+    void this.#testUntilPassed().catch((error: unknown) => {
+      // A replica stops its mesh before this test, and a stopped mesh refuses to list its peers.
+      if (!hasCode(error, 'aborted')) throw error;
+    });
   }
 
   stop(): void {
@@ -90,7 +94,10 @@ export class PacketSizeTest {
     return (await this.#echo(peer, LARGE, LARGE_DEADLINE_MS)) ? 'passed' : 'lost';
   }
 
-  /** A peer of release 0.5.0 refuses the method, which also shows that the request arrived. */
+  /**
+   * A peer of release 0.5.0 refuses the method, to a worker with `not-admitted`. A refusal also shows
+   * that the request arrived.
+   */
   #echo(peer: PeerId, body: Uint8Array, deadlineMs: number): Promise<boolean> {
     const options = { deadlineMs, signal: this.#stopping.signal };
     return this.#components.mesh.request(peer, ECHO_METHOD, body, options).then(

@@ -1,5 +1,6 @@
 import t from 'tap';
 import { SkeinError } from '../../src/lib/errors.ts';
+import { stopped } from '../../src/mesh/handlers.ts';
 import { watchPacketSizes } from '../../src/mesh/packet-size-watch.ts';
 import type { PeerEvent } from '../../src/mesh/types.ts';
 import { VirtualClock } from '../support/virtual-clock.ts';
@@ -46,7 +47,7 @@ function bench(paths: Record<string, Path>) {
     clock.advance(downMs);
     emit({ kind: 'connected', peer: 'a' });
   };
-  return { clock, stop, state, run, flap };
+  return { clock, mesh, stop, state, run, flap };
 }
 
 t.test('packet sizes: a node that loses large packets says so, until they pass', async (t) => {
@@ -102,6 +103,17 @@ t.test('packet sizes: a restart or a long outage of a peer causes no test', asyn
 t.test('packet sizes: the tests end if the link is down altogether', async (t) => {
   const { clock, run, flap } = bench({ a: 'clogged', b: 'clogged' });
   flap();
+  await run(20);
+  t.equal(clock.msToNext(), undefined);
+});
+
+t.test('packet sizes: the tests end quietly if the mesh stops before the watch', async (t) => {
+  const { clock, mesh, run, flap } = bench({ a: 'narrow', b: 'narrow' });
+  flap();
+  await run(3);
+  mesh.peers = () => {
+    throw stopped();
+  };
   await run(20);
   t.equal(clock.msToNext(), undefined);
 });
