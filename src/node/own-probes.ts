@@ -36,6 +36,8 @@ export function startOwnProbes(
           // The barrier fails as soon as one write of the log is slow, which pods can cause. Only
           // the probe of the disk tells an overloaded disk from a broken one.
           if (!hasCode(error, 'disk-silent') || hasSymptom('disk')) throw error;
+          // This run has not shown that the state is current, so the probe has to run again.
+          doubtState();
         }),
     }),
     followLeader(doubtState),

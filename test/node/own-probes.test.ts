@@ -8,27 +8,28 @@ import { startOwnProbes } from '../../src/node/own-probes.ts';
 import { testdir } from '../support/testdir.ts';
 import { VirtualClock } from '../support/virtual-clock.ts';
 
-/** Starts the probes of a node whose read barrier always fails with `error`. */
+/** Starts the probes of a node whose read barrier fails with `barrier.error`, at first `error`. */
 function start(t: Test, error: SkeinError) {
   const clock = new VirtualClock();
   const evidence = new NodeEvidence({ clock, log: silentLogger });
+  const barrier = { error };
   const context = {
-    core: { store: { readBarrier: () => Promise.reject(error) } },
+    core: { store: { readBarrier: () => Promise.reject(barrier.error) } },
     paths: { diskProbe: `${testdir(t)}/probe` },
     shared: { evidence },
     stops: { add: (_: string, stop: () => Promise<void>) => t.teardown(stop) },
   };
   const sources = { ruleHealth: new RuleHealth(clock), followLeader: () => () => {} };
   startOwnProbes(context as never, sources);
-  /** Four seconds are enough for three runs, and end before the first periodic probe. */
+  /** Six seconds are enough for the pause after a run, and three more runs. */
   const partsSoon = async () => {
-    for (let step = 0; step < 40; step++) {
+    for (let step = 0; step < 60; step++) {
       clock.advance(100);
       await nextTurn();
     }
     return evidence.symptoms().map(({ part }) => part);
   };
-  return { evidence, partsSoon };
+  return { barrier, evidence, partsSoon };
 }
 
 t.test('own probes: a state that cannot be confirmed is a symptom', async (t) => {
@@ -47,3 +48,12 @@ t.test(
     t.strictSame(await partsSoon(), ['disk', 'cluster-state']);
   },
 );
+
+t.test('own probes: a doubt of the state outlasts a slow write', async (t) => {
+  const slowWrite = new SkeinError('disk-silent', 'a slow write');
+  const { barrier, evidence, partsSoon } = start(t, slowWrite);
+  evidence.doubt('cluster-state');
+  t.strictSame(await partsSoon(), []);
+  barrier.error = new SkeinError('no-leader', 'no leader');
+  t.strictSame(await partsSoon(), ['cluster-state']);
+});
