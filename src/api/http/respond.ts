@@ -113,6 +113,9 @@ function write(
  * reading is disconnected, because its body would otherwise stay in memory and in the list budget.
  */
 export function writePieces(response: Writable, pieces: Iterator<Buffer>, clock: Clock): void {
+  // A response that has already closed emits no further event, so `drained` would hold the pieces
+  // until its deadline. Node's compatibility class for HTTP/2 has no `destroyed` of its own.
+  if ((response instanceof Http2ServerResponse ? response.stream : response).destroyed) return;
   response.cork();
   for (let next = pieces.next(); !next.done; next = pieces.next()) {
     if (response.write(next.value)) continue;
