@@ -18,6 +18,8 @@ export const STOPPED_AT_ANNOTATION = 'skein.io/stopped-at';
 
 /** The type of the condition that a node's probes of the pod network write. */
 export const NETWORK_UNAVAILABLE = 'NetworkUnavailable';
+/** The reason of that condition while another firewall on the node drops the packets of pods. */
+export const FORWARDING_REFUSED = 'ForwardingRefused';
 
 /** True if the node's Ready condition is True. */
 export function isNodeReady(node: Pick<Node, 'status'>): boolean {

@@ -6,10 +6,10 @@
 
 import { systemClock } from '../../../src/lib/clock.ts';
 import { messageOf } from '../../../src/lib/errors.ts';
-import { runYielding } from '../../../src/lib/event-loop/time-budget.ts';
+import { runYielding, type Steps } from '../../../src/lib/event-loop/time-budget.ts';
 import { familyOf, type IpFamily } from '../../../src/lib/ip.ts';
 import type { Logger } from '../../../src/lib/logger.ts';
-import { betweenPods, refuses } from '../common/firewall/verdict.ts';
+import { betweenPods, type Firewall, refuses } from '../common/firewall/verdict.ts';
 import type { Nftables } from '../common/nftables/port.ts';
 import type { LegacyFirewall, ProxyKernel } from './ports.ts';
 import { SYNTAX } from './ruleset.ts';
@@ -63,7 +63,7 @@ export function forwardAdmission(deps: AdmissionDeps, family: IpFamily): Forward
       const { program, table, chain } = firewall;
       const name = `${program.endsWith('legacy') ? `${program} filter` : table} ${chain}`;
       for (const cidr of cidrs)
-        if (await runYielding(refuses(firewall, betweenPods(cidr)), systemClock))
+        if (await runYielding(refusesPods(firewall, cidr), systemClock))
           refusals.push({ chain: name, cidr });
     }
     return refusals;
@@ -98,6 +98,14 @@ export function forwardAdmission(deps: AdmissionDeps, family: IpFamily): Forward
       await admit([]);
     },
   };
+}
+
+/** Tries two ports, because a rule that closes only the web's port leaves the pod network usable. */
+function* refusesPods(firewall: Firewall, cidr: string): Steps<boolean> {
+  const packet = betweenPods(cidr);
+  return (
+    (yield* refuses(firewall, packet)) && (yield* refuses(firewall, { ...packet, port: 5432 }))
+  );
 }
 
 function describeRefusal(chains: readonly string[], cidrs: readonly string[]): string {

@@ -5,14 +5,13 @@ import { SkeinError } from '../../../../src/lib/errors.ts';
 import type { IpFamily } from '../../../../src/lib/ip.ts';
 import { findCondition } from '../../../../src/resources/common/conditions.ts';
 import type { Node } from '../../../../src/resources/generated/kinds.ts';
-import { NETWORK_UNAVAILABLE } from '../../../common/host-state.ts';
+import { FORWARDING_REFUSED, NETWORK_UNAVAILABLE } from '../../../common/host-state.ts';
 import type { NodeAgentContext } from '../../common/node-agent.ts';
 import { type ConditionState, writeCondition } from '../../common/node-condition.ts';
 import { networkFaultOf } from '../../common/node-faults.ts';
 import { type CheckDeps, checkPeer, probeBack } from './checks.ts';
 import { choosePeers, type Peer, peerOf, ringOf } from './peers.ts';
 import {
-  FORWARDING_REFUSED,
   forwardingRefused,
   likelyToAnswer,
   OWN_REASONS,
@@ -157,10 +156,15 @@ export class Prober {
     this.#refused = hasOwnCni ? undefined : this.#findRefusal(self);
   }
 
-  /** A cluster of one has no better node for its pods, and gets only the proxy's event. */
+  /**
+   * A cluster of one has no better node for its pods, and gets only the proxy's event. So does a
+   * cluster with a node of release 0.5.0, which would pass for healthy behind the same firewall.
+   */
   #findRefusal(self: Peer): ConditionState | undefined {
     const refusal = this.#deps.forwardingRefusal?.();
-    if (refusal === undefined || this.#nodes.list().length < 2) return undefined;
+    if (refusal === undefined) return undefined;
+    const nodes = this.#nodes.list();
+    if (nodes.length < 2 || nodes.some(hidesFirewall)) return undefined;
     const healthy = this.#results
       .filter(
         ({ kind, peer: { name } }) =>
@@ -204,4 +208,9 @@ export class Prober {
     const node = this.#nodes.get({ name });
     return node && peerOf(node, this.#options.families);
   }
+}
+
+/** True if the node's release does not report its own firewall in the condition. */
+function hidesFirewall({ status }: Node): boolean {
+  return /\+skein0\.[0-5]\./.test(status?.nodeInfo?.kubeletVersion ?? '');
 }

@@ -1,5 +1,6 @@
 /** Turns rounds of probes into the node's condition NetworkUnavailable. Pure; the README has the rules. */
 
+import { FORWARDING_REFUSED } from '../../../common/host-state.ts';
 import type { ConditionState } from '../../common/node-condition.ts';
 import { type EncryptionMode, WIREGUARD_PORTS } from '../encryption.ts';
 import { VXLAN_PORT } from '../links.ts';
@@ -36,7 +37,6 @@ export const WORKS: ConditionState = {
   reason: 'PodNetworkWorks',
   message: 'no probe of the pod network fails',
 };
-export const FORWARDING_REFUSED = 'ForwardingRefused';
 /** The reasons that the probes write. A condition with any other reason is another program's. */
 export const OWN_REASONS = [
   WORKS.reason,

@@ -95,6 +95,9 @@ t.test('foreign: firewalld, which refuses by a rule, is reported with what helps
   await nftables.run(firewalld('iifname "veth*" accept'));
   await admission.check([CIDR]);
   t.equal(reports.length, 3, 'and so do their links');
+  await nftables.run(firewalld(`tcp dport 80 drop; ip saddr ${CIDR} accept`));
+  await admission.check([CIDR]);
+  t.equal(reports.length, 3, 'one closed port leaves the pod network usable');
   await nftables.run(firewalld(`ip saddr ${CIDR} drop`));
   await admission.check([CIDR]);
   t.equal(reports.length, 4, 'a rule that names the range may refuse it');

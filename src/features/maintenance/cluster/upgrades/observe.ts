@@ -5,12 +5,14 @@ import type { ControllerContext } from '../../../../../agents/cluster/common/con
 import { allPodsOn } from '../../../../../agents/cluster/common/pod-index.ts';
 import { isPodActive, isPodReady } from '../../../../../agents/cluster/common/pods.ts';
 import {
+  FORWARDING_REFUSED,
   isNodeReady,
   lacksPodNetwork,
   NETWORK_UNAVAILABLE,
 } from '../../../../../agents/common/host-state.ts';
 import { type Observed, observeLease } from '../../../../extension/disruption/lease.ts';
 import { messageOf } from '../../../../lib/errors.ts';
+import { findCondition } from '../../../../resources/common/conditions.ts';
 import { nodeInTurn, UPGRADE_KEYS, type Upgrade } from '../../kinds/upgrade.ts';
 import { needsReports } from './decide-upgrade.ts';
 import type { UpgradePorts } from './ports.ts';
@@ -109,7 +111,11 @@ async function ask(context: Context, name: string, until?: string): Promise<Repl
     .filter(
       ({ metadata }) => until === undefined || (metadata.creationTimestamp ?? '') < until,
     ).length;
-  const isCutOff = lacksPodNetwork(client.informer('Node').get({ name }) ?? {});
+  const stored = client.informer('Node').get({ name });
+  // Another firewall is no fault of the upgrade, although release 0.5.0 did not report it this way.
+  const isCutOff =
+    lacksPodNetwork(stored ?? {}) &&
+    findCondition(stored, NETWORK_UNAVAILABLE)?.reason !== FORWARDING_REFUSED;
   const faults = isCutOff ? [...own.faults, NETWORK_UNAVAILABLE] : own.faults;
   return { report: answer?.report, health: { incarnation: own.incarnation, faults, unreadyPods } };
 }

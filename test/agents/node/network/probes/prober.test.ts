@@ -70,6 +70,15 @@ t.test('probes: a firewall that reaches all nodes one by one leaves none blamed'
   );
 });
 
+t.test('probes: a firewall is not blamed until all nodes would report their own', async (t) => {
+  const site = new SimulatedSite(t, 3);
+  site.runRelease(1, '0.5.0');
+  site.refusing.add(3);
+  t.strictSame(await site.pass(60), []);
+  site.runRelease(1, '0.6.0');
+  t.strictSame(await site.pass(20), ['n3 True ForwardingRefused']);
+});
+
 t.test('probes: a cluster of one runs no timer until a node joins', async (t) => {
   const site = new SimulatedSite(t, 1);
   await site.pass(5);

@@ -77,6 +77,12 @@ export class SimulatedSite {
     this.#informers.put('Node', { ...node, status: { ...node.status, addresses } });
   }
 
+  runRelease(number: number, release: string): void {
+    const node = this.#node(number);
+    const nodeInfo = { kubeletVersion: `v1.37.0+skein${release}` };
+    this.#informers.put('Node', { ...node, status: { ...node.status, nodeInfo } } as Node);
+  }
+
   cordon(number: number): void {
     const node = this.#node(number);
     this.#informers.put('Node', { ...node, spec: { ...node.spec, unschedulable: true } });
