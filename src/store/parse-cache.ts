@@ -11,6 +11,8 @@ import { scaledToMemory } from '../lib/usable-memory.ts';
 export interface Parsed {
   /** Length of the text. */
   readonly textBytes: number;
+  /** True once the object has been replaced or deleted. Only watchers still read such a version. */
+  readonly isOutdated: boolean;
   /** Returns true if the object was used since the last call. */
   takeUsed(): boolean;
   /** Drops the parsed form. */
@@ -20,12 +22,17 @@ export interface Parsed {
 /** Total text of the objects that are kept parsed, with ample memory: up to 50 MiB of heap. */
 const PARSED_TEXT_BYTES_MAX = 16 * 1024 * 1024;
 
+/** Outdated versions may take this share of the budget. They are then dropped all at once. */
+const OUTDATED_SHARE = 1 / 8;
+
 /** Versions that hold a parsed form, oldest first. */
 export class ParseCache {
   readonly #bytesMax: number;
   #ring: (Parsed | undefined)[] = [];
   #head = 0;
   #bytes = 0;
+  /** The part of `#bytes` that belongs to outdated versions. */
+  #outdatedBytes = 0;
 
   /** @param bytesMax default 16 MiB of text, and less on a machine with under 4 GiB. */
   constructor(bytesMax = scaledToMemory(PARSED_TEXT_BYTES_MAX)) {
@@ -41,6 +48,7 @@ export class ParseCache {
   add(version: Parsed): void {
     this.#ring.push(version);
     this.#bytes += version.textBytes;
+    if (version.isOutdated) this.noteOutdated(version);
     while (this.#bytes > this.#bytesMax) this.#evictOrRequeue();
     if (this.#head > 1024 && this.#head * 2 > this.#ring.length) {
       this.#ring = this.#ring.slice(this.#head);
@@ -49,27 +57,45 @@ export class ParseCache {
   }
 
   /**
-   * Drops every parsed form, to free memory; an object is parsed again on its next access. `add`
-   * evicts only when the budget is exceeded, so until then the cache also keeps versions that are
-   * no longer read, such as those of replaced or deleted objects. src/host/idle-memory.ts clears
-   * the cache when the node has become quiet after its start or after a busy period.
+   * Call it when a version that holds a parsed form has become outdated. Without this, a small
+   * cluster with many writes would fill the whole budget with versions that nobody reads.
+   */
+  noteOutdated({ textBytes }: Parsed): void {
+    this.#outdatedBytes += textBytes;
+    if (this.#outdatedBytes <= this.#bytesMax * OUTDATED_SHARE) return;
+    const kept: Parsed[] = [];
+    for (const version of this.#ring) {
+      if (version?.isOutdated) this.#evict(version);
+      else if (version !== undefined) kept.push(version);
+    }
+    this.#ring = kept;
+    this.#head = 0;
+  }
+
+  /**
+   * Drops every parsed form, to free memory; an object is parsed again on its next access.
+   * src/host/idle-memory.ts clears the cache when the node has become quiet after its start or
+   * after a busy period.
    */
   clear(): void {
     for (const version of this.#ring) version?.forget();
     this.#ring = [];
     this.#head = 0;
     this.#bytes = 0;
+    this.#outdatedBytes = 0;
   }
 
   /** Checks the oldest version: evicts it, or moves it to the end of the queue. */
   #evictOrRequeue(): void {
     const oldest = this.#ring[this.#head] as Parsed;
     this.#ring[this.#head++] = undefined;
-    if (oldest.takeUsed()) {
-      this.#ring.push(oldest);
-      return;
-    }
-    this.#bytes -= oldest.textBytes;
-    oldest.forget();
+    if (oldest.takeUsed()) this.#ring.push(oldest);
+    else this.#evict(oldest);
+  }
+
+  #evict(version: Parsed): void {
+    this.#bytes -= version.textBytes;
+    if (version.isOutdated) this.#outdatedBytes -= version.textBytes;
+    version.forget();
   }
 }

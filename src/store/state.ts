@@ -19,7 +19,7 @@ import { resourcePrefixOf } from './keys.ts';
 import { Sessions } from './sessions.ts';
 import { readSnapshot, type StateImage, snapshotSource } from './snapshot.ts';
 import { SortedMap, type SortedReader } from './sorted-map.ts';
-import { deletedVersion, putVersion } from './stored-version.ts';
+import { deletedVersion, putVersion, StoredVersion } from './stored-version.ts';
 import type {
   Check,
   EventPage,
@@ -360,6 +360,7 @@ export class StoreState implements StateMachine, StoreReader {
       this.#bytes -= weightOf(previous);
       event = { type: 'delete', object: deletedVersion(previous, revision), previous };
     }
+    if (previous instanceof StoredVersion) previous.markOutdated();
     this.#revision = revision;
     this.#changedAt.set(resourcePrefixOf(key), revision);
     this.#history.push(event);

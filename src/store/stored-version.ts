@@ -34,6 +34,7 @@ export class StoredVersion implements StoredObject, Parsed {
   readonly revisionOffset: number;
   #parsed: unknown;
   #used = false;
+  #isOutdated = false;
   #checksum: number | undefined;
 
   constructor(fields: VersionFields) {
@@ -69,6 +70,17 @@ export class StoredVersion implements StoredObject, Parsed {
     return this.#checksum >>> 0;
   }
 
+  get isOutdated(): boolean {
+    return this.#isOutdated;
+  }
+
+  /** Call it when the object has been replaced or deleted. */
+  markOutdated(): void {
+    if (this.#isOutdated) return;
+    this.#isOutdated = true;
+    if (this.#parsed !== undefined) parseCache.noteOutdated(this);
+  }
+
   takeUsed(): boolean {
     const used = this.#used;
     this.#used = false;
@@ -102,7 +114,9 @@ export function putVersion(put: {
 export function deletedVersion(last: StoredObject, revision: Revision): StoredVersion {
   const { key, createRevision, revisionOffset } = last;
   const bytes = splice(last.bytes, revisionOffset, String(last.revision).length, revision);
-  return new StoredVersion({ key, revision, createRevision, bytes, revisionOffset });
+  const version = new StoredVersion({ key, revision, createRevision, bytes, revisionOffset });
+  version.markOutdated();
+  return version;
 }
 
 /**

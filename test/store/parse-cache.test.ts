@@ -1,12 +1,15 @@
 import t from 'tap';
+import { putRecord } from '../../src/membership/members.ts';
 import { ParseCache, type Parsed } from '../../src/store/parse-cache.ts';
 import { StoredVersion } from '../../src/store/stored-version.ts';
 import type { Revision } from '../../src/store/types.ts';
+import { createLocalStore } from '../support/local-store.ts';
 
 class Text implements Parsed {
   readonly textBytes: number;
   held = true;
   used = false;
+  isOutdated = false;
 
   constructor(textBytes: number) {
     this.textBytes = textBytes;
@@ -45,6 +48,35 @@ t.test('parse cache: used objects stay, for as long as they are used', async (t)
   t.ok(busy.held);
   for (let n = 0; n < 30; n++) cache.add(new Text(100));
   t.notOk(busy.held);
+});
+
+t.test('parse cache: outdated versions take an eighth, and displace no others', async (t) => {
+  const cache = new ParseCache(8_000);
+  const current = new Text(100);
+  cache.add(current);
+  for (let n = 0; n < 1_000; n++) {
+    const text = new Text(100);
+    text.isOutdated = n % 2 === 0;
+    cache.add(text);
+    if (n % 2 === 0) continue;
+    text.isOutdated = true;
+    cache.noteOutdated(text);
+  }
+  t.ok(cache.bytes <= 1_100, `${cache.bytes} bytes`);
+  t.ok(current.held);
+});
+
+t.test('parse cache: the store tells it of replaced and deleted objects', async (t) => {
+  const store = createLocalStore();
+  const key = '/test/one';
+  const put = () => store.transact({ checks: [], operations: [putRecord(key, {})] });
+  await put();
+  const first = store.get(key);
+  await put();
+  const second = store.get(key);
+  t.match([first, second], [{ isOutdated: true }, { isOutdated: false }]);
+  await store.transact({ checks: [], operations: [{ op: 'delete', key }] });
+  t.match(second, { isOutdated: true });
 });
 
 t.test('parse cache: it can be cleared, and continues', async (t) => {
