@@ -13,8 +13,9 @@ import {
 import t, { type Test } from 'tap';
 import { ApiClient } from '../../scripts/benchmarks/common/api-client.ts';
 import { messageOf } from '../../src/lib/errors.ts';
-import { runCommand } from '../../src/lib/linux/command.ts';
+import { attemptCommand, runCommand } from '../../src/lib/linux/command.ts';
 import { isReady } from '../e2e/support/pods.ts';
+import { SKEIN } from '../e2e/support/program.ts';
 import { GUEST_DEADLINE_MS } from './support/guest.ts';
 import { eventually, runOnServer, type Server } from './support/server.ts';
 
@@ -85,7 +86,12 @@ async function fullStore(t: Test, server: Server): Promise<void> {
   const api = connect(server);
   t.teardown(() => api.close());
   const fill = fillerOf(api);
-  const check = () => guest.tryRun('skein status --check');
+  // On the board itself, a command would take as much memory as the whole store.
+  const skein = (...args: string[]) =>
+    attemptCommand(SKEIN, [...args, `--kubeconfig=${server.kubeconfig}`], {
+      deadlineMs: GUEST_DEADLINE_MS,
+    });
+  const check = () => skein('status', '--check');
   const noteMemory = async (when: string) => {
     const peak = 'grep -E "VmHWM|RssAnon" /proc/$(systemctl show -P MainPID skein)/status';
     const memory = await guest.run(`${peak}; grep MemAvailable /proc/meminfo`);
@@ -96,7 +102,7 @@ async function fullStore(t: Test, server: Server): Promise<void> {
   t.equal(await fill('small', 1_000, 1_000), undefined);
   t.equal(await fill('large', 100_000, 125), undefined);
   t.match((await check()).stdout, /space: .*nearly full/, 'the warning comes first');
-  t.match(await guest.tryRun('skein why'), { stdout: /nearly\s+full/ });
+  t.match(await skein('why'), { stdout: /nearly\s+full/ });
   const refusal = await fill('large', 100_000, 1_000);
   t.match(refusal, / 507 .* store is full: .* replica node1 can hold in its 4\d\d MiB/);
   t.comment(refusal);
@@ -116,7 +122,7 @@ async function fullStore(t: Test, server: Server): Promise<void> {
   await restartWith(server, 'storeQuotaMib: 21');
   t.match(await fill('large', 100_000, 1_000), / 507 .* of 21.0 MiB/, 'a setting is obeyed');
   await restartWith(server, '');
-  t.match(await check(), { code: 1, stdout: /space: the cluster's store is full/ });
+  t.match(await check(), { error: /code 1$/, stdout: /space: the cluster's store is full/ });
   const [lost] = await podsOf(server);
   await server.kubectl(['delete', 'pod', lost?.metadata?.name ?? '', '--wait=false']);
   await untilPods(server, 'a replacement over the quota', (pods) => {
