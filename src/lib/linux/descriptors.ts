@@ -10,10 +10,10 @@ const F_DUPFD_CLOEXEC = 1030;
 let fcntl: ((fd: number, command: number, lowest: number) => number) | undefined;
 
 /**
- * True if `count` further descriptors can be open at once. The function opens and closes them,
- * because counting the open ones means listing up to a million of them.
+ * True if `count` further descriptors can be open at once, all with numbers less than `below`. The
+ * function opens and closes them, because counting the open ones means listing up to a million.
  */
-export function hasFreeDescriptors(count: number): boolean {
+export function hasFreeDescriptors(count: number, below = Number.POSITIVE_INFINITY): boolean {
   const taken: number[] = [];
   try {
     const first = openSync('/dev/null', 'r');
@@ -24,7 +24,7 @@ export function hasFreeDescriptors(count: number): boolean {
       if (copy < 0) return false;
       taken.push(copy);
     }
-    return true;
+    return taken.every((fd) => fd < below);
   } catch (error) {
     const { code } = error as NodeJS.ErrnoException;
     if (code === 'EMFILE' || code === 'ENFILE') return false;

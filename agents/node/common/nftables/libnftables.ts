@@ -16,6 +16,7 @@ import {
   readAttributes,
 } from '../../../../src/lib/linux/netlink.ts';
 import { installCommand } from '../../../../src/lib/linux/packages.ts';
+import { runNftProgram } from './nft-program.ts';
 import type { Nftables, NftObject } from './port.ts';
 
 const LIBRARY = 'libnftables.so.1';
@@ -37,6 +38,13 @@ const TRIM_CHARACTERS = 100_000;
  * The others are a margin for what other threads open while the call runs.
  */
 const FREE_DESCRIPTORS_MIN = 64;
+
+/**
+ * The library waits for its socket with select(2), which takes only descriptors below this number.
+ * For a higher one, the C library aborts the process. A node has that many as soon as it has a
+ * thousand connections. The program `nft` then does the work, since it has descriptors of its own.
+ */
+const FD_SETSIZE = 1024;
 
 let opened: Nftables | undefined;
 
@@ -65,6 +73,9 @@ function bindLibrary(): Nftables {
   // commit may wait milliseconds for an RCU grace period, so it runs off the event loop.
   const run = async (script: string, flags: number): Promise<string> => {
     requireSockets();
+    if (!hasFreeDescriptors(FREE_DESCRIPTORS_MIN, FD_SETSIZE)) {
+      return runNftProgram(script, flags === NFT_CTX_OUTPUT_JSON ? 'json' : 'text');
+    }
     const context: unknown = create(NFT_CTX_DEFAULT);
     if (!context) throw new SkeinError('network-failed', 'libnftables gave no context');
     let output = '';

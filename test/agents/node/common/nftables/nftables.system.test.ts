@@ -48,6 +48,10 @@ const nftables = new NamespacedNftables(ask);
 
 nftablesConformance('libnftables', async () => nftables);
 
+// All descriptors that select(2) can take are in use.
+const crowded = new NamespacedNftables((request) => ask({ ...request, crowd: 1100 }));
+nftablesConformance('with 1100 open files', async () => crowded);
+
 t.test('libnftables: without file descriptors a call fails, and the process lives', async (t) => {
   // For `iif`, the library opens a second socket.
   const run = 'table ip short { chain input { iif lo accept; }; }';
