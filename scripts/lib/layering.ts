@@ -62,6 +62,7 @@ export const MAY_IMPORT: Readonly<Record<string, readonly string[]>> = {
   ],
   'src/workers': [
     'src/lib',
+    'src/contracts',
     'src/mesh',
     'src/consensus',
     'src/store',
