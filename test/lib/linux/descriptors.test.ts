@@ -6,7 +6,7 @@ import { startProgram } from '../../../src/lib/linux/program.ts';
 import { withFreeDescriptors } from '../../support/descriptors.ts';
 
 t.test('descriptors: the free ones are counted, and stay free', async (t) => {
-  const ask = async () => [6, 5, 5].map(hasFreeDescriptors);
+  const ask = async () => [6, 5, 5].map((count) => hasFreeDescriptors(count));
   t.same(await withFreeDescriptors(5, ask), [false, true, true]);
   t.equal(await withFreeDescriptors(0, async () => hasFreeDescriptors(1)), false);
 });
