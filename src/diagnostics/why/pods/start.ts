@@ -58,7 +58,7 @@ export function* explainSetUp(of: PodCase): Steps<Finding | undefined> {
       cause,
       remedies: [
         isOfSysctl
-          ? { text: 'Correct securityContext.sysctls of the pod' }
+          ? { text: 'Correct securityContext.sysctls of the pod', command: editCommand(of.source) }
           : { text: 'Look at the node', command },
       ],
     };

@@ -128,6 +128,20 @@ const BROKEN: readonly Broken[] = [
     isPatched: true,
   },
   {
+    name: "the kernel refuses a value of the pod's own sysctl",
+    spec: podSpec(
+      {},
+      { securityContext: { sysctls: [{ name: 'net.ipv4.ip_local_port_range', value: '9 1' }] } },
+    ),
+    prepare({ network }, scene) {
+      network.failure = 'write /proc/sys/net/ipv4/ip_local_port_range: invalid argument';
+      scene.laterMs = 15_000;
+    },
+    reason: 'SandboxFailed',
+    cause: /cannot create its sandbox: .*ip_local_port_range/,
+    command: /edit deployment/,
+  },
+  {
     name: 'the sandbox gets no address',
     spec: podSpec(),
     prepare({ network }, scene) {
