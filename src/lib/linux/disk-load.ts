@@ -1,7 +1,7 @@
 /**
  * Tells a disk that is overloaded from a disk that hangs. On both, a sync can take minutes. But any
  * pod can overload a disk, and a pod must not impair its node. The kernel's counters show the
- * difference: an overloaded disk has requests all the time, and keeps completing writes.
+ * difference: an overloaded disk has requests all the time, and completes writes, but late.
  */
 
 import { readFileSync, statSync } from 'node:fs';
@@ -13,12 +13,20 @@ import { deviceNumber } from './device-number.ts';
  */
 export type LoadMeter = () => (elapsedMs: number) => boolean;
 
-type Counters = { readonly writtenBytes: number; readonly busyMs: number };
+type Counters = {
+  readonly writes: number;
+  readonly writtenBytes: number;
+  /** The sum of the durations of all completed writes, including their time in the queue. */
+  readonly writingMs: number;
+  readonly busyMs: number;
+};
 
 /** The unit of /proc/diskstats, whatever the device's sector is. */
 const SECTOR_BYTES = 512;
 /** An overloaded disk has requests for at least this share of the time. */
 const BUSY_SHARE = 0.9;
+/** A fast disk can be busy all the time too. But its load does not explain a sync of seconds. */
+const WRITE_MS_MIN = 50;
 /** A disk that writes less than this hangs, although a request may end now and then. */
 const BYTES_PER_SECOND_MIN = 64 * 1024;
 
@@ -48,15 +56,24 @@ export function isOverloaded(
     if (first === undefined || last === undefined) return false;
     const bytesPerSecond = ((last.writtenBytes - first.writtenBytes) * 1000) / elapsedMs;
     const isBusy = last.busyMs - first.busyMs >= BUSY_SHARE * elapsedMs;
-    return isBusy && bytesPerSecond >= BYTES_PER_SECOND_MIN;
+    const isLate = last.writingMs - first.writingMs >= WRITE_MS_MIN * (last.writes - first.writes);
+    return isBusy && isLate && bytesPerSecond >= BYTES_PER_SECOND_MIN;
   });
 }
 
 function parseDiskStats(text: string): Map<string, Counters> {
   return new Map(
     text.split('\n').map((line) => {
-      const { 0: major, 1: minor, 9: sectors, 12: busyMs } = line.trim().split(/ +/);
-      const counters = { writtenBytes: Number(sectors) * SECTOR_BYTES, busyMs: Number(busyMs) };
+      const fields = line.trim().split(/ +/).map(Number);
+      const {
+        0: major,
+        1: minor,
+        7: writes = 0,
+        9: sectors = 0,
+        10: writingMs = 0,
+        12: busyMs = 0,
+      } = fields;
+      const counters = { writes, writtenBytes: sectors * SECTOR_BYTES, writingMs, busyMs };
       return [`${major}:${minor}`, counters];
     }),
   );
