@@ -31,14 +31,19 @@ export function startOwnProbes(
     evidence.addProbe('descriptors', descriptorsProbe),
     evidence.addProbe('cluster-state', {
       what: "catching up with the cluster's state",
-      run: ({ signal }) =>
-        core.store.readBarrier({ deadlineMs: BARRIER_DEADLINE_MS, signal }).catch((error) => {
+      async run({ signal }) {
+        try {
+          await core.store.readBarrier({ deadlineMs: BARRIER_DEADLINE_MS, signal });
+          // With a broken disk, the state is current only until the cluster's next write.
+          if (hasSymptom('disk')) doubtState();
+        } catch (error) {
           // The barrier fails as soon as one write of the log is slow, which pods can cause. Only
           // the probe of the disk tells an overloaded disk from a broken one.
           if (!hasCode(error, 'disk-silent') || hasSymptom('disk')) throw error;
           // This run has not shown that the state is current, so the probe has to run again.
           doubtState();
-        }),
+        }
+      },
     }),
     followLeader(doubtState),
     evidence.onChange(() => {

@@ -8,13 +8,17 @@ import { startOwnProbes } from '../../src/node/own-probes.ts';
 import { testdir } from '../support/testdir.ts';
 import { VirtualClock } from '../support/virtual-clock.ts';
 
-/** Starts the probes of a node whose read barrier fails with `barrier.error`, at first `error`. */
-function start(t: Test, error: SkeinError) {
+/** Starts the probes of a node whose read barrier fails while `barrier.error` is set. */
+function start(t: Test, error?: SkeinError) {
   const clock = new VirtualClock();
   const evidence = new NodeEvidence({ clock, log: silentLogger });
   const barrier = { error };
   const context = {
-    core: { store: { readBarrier: () => Promise.reject(barrier.error) } },
+    core: {
+      store: {
+        readBarrier: () => (barrier.error ? Promise.reject(barrier.error) : Promise.resolve()),
+      },
+    },
     paths: { diskProbe: `${testdir(t)}/probe` },
     shared: { evidence },
     stops: { add: (_: string, stop: () => Promise<void>) => t.teardown(stop) },
@@ -56,4 +60,12 @@ t.test('own probes: a doubt of the state outlasts a slow write', async (t) => {
   t.strictSame(await partsSoon(), []);
   barrier.error = new SkeinError('no-leader', 'no leader');
   t.strictSame(await partsSoon(), ['cluster-state']);
+});
+
+t.test('own probes: with a broken disk, the state is tested until it is outdated', async (t) => {
+  const { barrier, evidence, partsSoon } = start(t);
+  evidence.note('disk', 'a write does not end');
+  t.strictSame(await partsSoon(), ['disk']);
+  barrier.error = new SkeinError('disk-silent', 'a slow write');
+  t.strictSame(await partsSoon(), ['disk', 'cluster-state']);
 });
