@@ -60,12 +60,13 @@ export class ParseCache {
    * Call it when a version that holds a parsed form has become outdated. Without this, a small
    * cluster with many writes would fill the whole budget with versions that nobody reads.
    */
-  noteOutdated({ textBytes }: Parsed): void {
-    this.#outdatedBytes += textBytes;
+  noteOutdated(latest: Parsed): void {
+    this.#outdatedBytes += latest.textBytes;
     if (this.#outdatedBytes <= this.#bytesMax * OUTDATED_SHARE) return;
     const kept: Parsed[] = [];
     for (const version of this.#ring) {
-      if (version?.isOutdated) this.#evict(version);
+      // The latest version stays, because the watchers of its change are about to read it.
+      if (version?.isOutdated && version !== latest) this.#evict(version);
       else if (version !== undefined) kept.push(version);
     }
     this.#ring = kept;

@@ -66,6 +66,17 @@ t.test('parse cache: outdated versions take an eighth, and displace no others', 
   t.ok(current.held);
 });
 
+t.test('parse cache: a large outdated version stays until the next one', async (t) => {
+  const cache = new ParseCache(8_000);
+  const [first, second] = [new Text(2_000), new Text(2_000)];
+  first.isOutdated = true;
+  second.isOutdated = true;
+  cache.add(first);
+  t.ok(first.held);
+  cache.add(second);
+  t.strictSame([first.held, second.held, cache.bytes], [false, true, 2_000]);
+});
+
 t.test('parse cache: the store tells it of replaced and deleted objects', async (t) => {
   const store = createLocalStore();
   const key = '/test/one';
