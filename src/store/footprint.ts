@@ -28,7 +28,9 @@ const OBJECT_BYTES = 1024;
 /** The further memory for a pod, in the indexes and queues of the scheduler and the controllers. */
 const POD_BYTES = 8 * 1024;
 /** A node's default reserves: for the system, for Skein and Docker, and the eviction threshold. */
-const BASE_BYTES = 400 * MIB;
+const RESERVED_BYTES = 400 * MIB;
+/** The memory for a burst of writes or lists: their connections, buffers and garbage. */
+const BURST_BYTES = 32 * MIB;
 /**
  * The objects' share of the remaining memory. A replica that installs a snapshot holds the state
  * twice, and the other half is left for caches, requests and pods.
@@ -59,5 +61,5 @@ export function footprintOf({ bytes, objects, pods }: Amount): number {
 
 /** Returns the largest footprint that a replica with `memoryBytes` should hold. */
 export function roomOf(memoryBytes: number): number {
-  return Math.max(ROOM_BYTES_MIN, (memoryBytes - BASE_BYTES) * ROOM_SHARE);
+  return Math.max(ROOM_BYTES_MIN, (memoryBytes - RESERVED_BYTES - BURST_BYTES) * ROOM_SHARE);
 }

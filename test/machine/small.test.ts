@@ -100,7 +100,7 @@ async function fullStore(t: Test, server: Server): Promise<void> {
   await noteMemory('with ten pods');
 
   t.equal(await fill('small', 1_000, 1_000), undefined);
-  t.equal(await fill('large', 100_000, 125), undefined);
+  t.equal(await fill('large', 100_000, 80), undefined);
   t.match((await check()).stdout, /space: .*nearly full/, 'the warning comes first');
   t.match(await skein('why'), { stdout: /nearly\s+full/ });
   const refusal = await fill('large', 100_000, 1_000);
@@ -119,8 +119,8 @@ async function fullStore(t: Test, server: Server): Promise<void> {
   await noteMemory('after the lists');
 
   // Release 0.5.0 leaves such a store: it was filled under a larger quota.
-  await restartWith(server, 'storeQuotaMib: 21');
-  t.match(await fill('large', 100_000, 1_000), / 507 .* of 21.0 MiB/, 'a setting is obeyed');
+  await restartWith(server, 'storeQuotaMib: 16');
+  t.match(await fill('large', 100_000, 1_000), / 507 .* of 16.0 MiB/, 'a setting is obeyed');
   await restartWith(server, '');
   t.match(await check(), { error: /code 1$/, stdout: /space: the cluster's store is full/ });
   const [lost] = await podsOf(server);

@@ -35,18 +35,18 @@ t.test("replica memory: for a member of 0.5.0 its Node's capacity is used", asyn
 
 t.test('replica memory: a machine like the replicas can hold even a full store', async (t) => {
   const store = createLocalStore();
-  await putMember(store, { ...place('a'), memoryMib: 490 });
+  await putMember(store, { ...place('a'), memoryMib: 522 });
   await putMember(store, { ...place('b'), memoryMib: 4096 });
   for (let n = 0; n < 20; n++) {
     const operations = [put(`/core/configmaps/n/a${n}`, { text: 'x'.repeat(MIB) })];
     await store.transact({ checks: [], operations });
   }
   const canHold = (memoryMib: number) => canHoldStore(store, { node: 'spare', memoryMib });
-  t.ok(canHold(490));
-  t.ok(canHold(486), 'another kernel leaves a few MiB less');
-  t.notOk(canHold(460));
+  t.ok(canHold(522));
+  t.ok(canHold(518), 'another kernel leaves a few MiB less');
+  t.notOk(canHold(492));
   await deleteMember(store, 'a');
-  t.notOk(canHold(490), 'among larger replicas, the machine would stop the writes');
+  t.notOk(canHold(522), 'among larger replicas, the machine would stop the writes');
   await putMember(store, { ...place('c'), memoryMib: 450 });
   t.notOk(canHold(256), 'all of the smallest machines have the same quota');
 });
