@@ -22,8 +22,13 @@ export interface Parsed {
 /** Total text of the objects that are kept parsed, with ample memory: up to 50 MiB of heap. */
 const PARSED_TEXT_BYTES_MAX = 16 * 1024 * 1024;
 
-/** Outdated versions may take this share of the budget. They are then dropped all at once. */
+/** Outdated versions may take this share of the budget. Then all but the latest are dropped. */
 const OUTDATED_SHARE = 1 / 8;
+/**
+ * This many of the latest outdated versions stay, because the watchers of their change are about to
+ * read them. A deletion makes two: the stored version, and its copy with the deletion's revision.
+ */
+const OUTDATED_KEPT = 2;
 
 /** Versions that hold a parsed form, oldest first. */
 export class ParseCache {
@@ -33,6 +38,7 @@ export class ParseCache {
   #bytes = 0;
   /** The part of `#bytes` that belongs to outdated versions. */
   #outdatedBytes = 0;
+  #latestOutdated: Parsed[] = [];
 
   /** @param bytesMax default 16 MiB of text, and less on a machine with under 4 GiB. */
   constructor(bytesMax = scaledToMemory(PARSED_TEXT_BYTES_MAX)) {
@@ -62,11 +68,11 @@ export class ParseCache {
    */
   noteOutdated(latest: Parsed): void {
     this.#outdatedBytes += latest.textBytes;
+    if (this.#latestOutdated.push(latest) > OUTDATED_KEPT) this.#latestOutdated.shift();
     if (this.#outdatedBytes <= this.#bytesMax * OUTDATED_SHARE) return;
     const kept: Parsed[] = [];
     for (const version of this.#ring) {
-      // The latest version stays, because the watchers of its change are about to read it.
-      if (version?.isOutdated && version !== latest) this.#evict(version);
+      if (version?.isOutdated && !this.#latestOutdated.includes(version)) this.#evict(version);
       else if (version !== undefined) kept.push(version);
     }
     this.#ring = kept;
@@ -84,6 +90,7 @@ export class ParseCache {
     this.#head = 0;
     this.#bytes = 0;
     this.#outdatedBytes = 0;
+    this.#latestOutdated = [];
   }
 
   /** Checks the oldest version: evicts it, or moves it to the end of the queue. */

@@ -66,15 +66,16 @@ t.test('parse cache: outdated versions take an eighth, and displace no others', 
   t.ok(current.held);
 });
 
-t.test('parse cache: a large outdated version stays until the next one', async (t) => {
+t.test('parse cache: the two versions of a large deletion stay until the next one', async (t) => {
   const cache = new ParseCache(8_000);
-  const [first, second] = [new Text(2_000), new Text(2_000)];
-  first.isOutdated = true;
-  second.isOutdated = true;
-  cache.add(first);
-  t.ok(first.held);
-  cache.add(second);
-  t.strictSame([first.held, second.held, cache.bytes], [false, true, 2_000]);
+  const versions = [new Text(2_000), new Text(2_000), new Text(2_000)];
+  const held = versions.map((version) => {
+    version.isOutdated = true;
+    cache.add(version);
+    return versions.filter((one) => one.held && one.isOutdated).length;
+  });
+  t.strictSame(held, [1, 2, 2]);
+  t.strictSame([versions[0]?.held, cache.bytes], [false, 4_000]);
 });
 
 t.test('parse cache: the store tells it of replaced and deleted objects', async (t) => {
