@@ -33,7 +33,7 @@ const RESERVED_BYTES = 400 * MIB;
 const BURST_BYTES = 32 * MIB;
 /**
  * The objects' share of the remaining memory. A replica that installs a snapshot holds the state
- * twice, and the other half is left for caches, requests and pods.
+ * twice, and the other half is left for caches and pods.
  */
 const ROOM_SHARE = 1 / 4;
 /** The room on the smallest machines: enough for a cluster's own objects and some applications. */

@@ -100,7 +100,7 @@ async function fullStore(t: Test, server: Server): Promise<void> {
   await noteMemory('with ten pods');
 
   t.equal(await fill('small', 1_000, 1_000), undefined);
-  t.equal(await fill('large', 100_000, 80), undefined);
+  t.equal(await fill('large', 100_000, 90), undefined);
   t.match((await check()).stdout, /space: .*nearly full/, 'the warning comes first');
   t.match(await skein('why'), { stdout: /nearly\s+full/ });
   const refusal = await fill('large', 100_000, 1_000);
