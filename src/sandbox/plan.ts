@@ -23,7 +23,13 @@ export const NO_CONTAINERS = 'no container runs in a sandbox: its pods are simul
 export const TOLERATION_SECONDS = 2;
 
 /** The variables that a replica inherits: PATH, and those that the `skein` launcher sets. */
-const INHERITED = ['PATH', 'NODE_COMPILE_CACHE', 'MALLOC_ARENA_MAX', 'UV_THREADPOOL_SIZE'];
+const INHERITED = [
+  'PATH',
+  'NODE_COMPILE_CACHE',
+  'MALLOC_ARENA_MAX',
+  'MALLOC_MMAP_THRESHOLD_',
+  'UV_THREADPOOL_SIZE',
+];
 
 /** Replica `n` of the sandbox in `directory`, whose ports start at `firstPort`. */
 export function planReplica(directory: string, n: number, firstPort: number): ReplicaPlan {

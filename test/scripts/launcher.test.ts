@@ -7,23 +7,27 @@ import { runCommand } from '../../src/lib/linux/command.ts';
 import { testdir } from '../support/testdir.ts';
 
 const LAUNCHER = await readFile(new URL('../../scripts/skein', import.meta.url), 'utf8');
+/** Prints Node's flags, and the size from which the allocator maps a buffer by itself. */
+const PRINT_SETTINGS =
+  "console.log(...process.execArgv, process.env.MALLOC_MMAP_THRESHOLD_ ?? '');";
 
 /** Without `totalKib` the machine has no /proc/meminfo. */
 async function flagsOn(t: Test, totalKib?: number): Promise<string> {
   const root = testdir(t, {
     scripts: { skein: LAUNCHER.replaceAll('/proc/meminfo', '"$root/meminfo"') },
-    lib: { 'cli-main.js': "console.log(process.execArgv.join(' '));" },
+    lib: { 'cli-main.js': PRINT_SETTINGS },
     node_modules: { 'node-linux-any': { bin: { node: t.fixture('symlink', process.execPath) } } },
     ...(totalKib && { meminfo: `MemTotal:       ${totalKib} kB\nMemFree:           1000 kB\n` }),
   });
-  return (await runCommand('sh', [`${root}/scripts/skein`])).trim();
+  const env = { PATH: process.env['PATH'], HOME: root };
+  return (await runCommand('sh', [`${root}/scripts/skein`], { env })).trim();
 }
 
 const ordinary = (await launcherRuntime()).flags.join(' ');
 
 for (const [machine, totalKib, flags] of [
-  ['a board of 512 MB', 501_760, '--optimize-for-size'],
-  ['a machine of 1 GiB', 1_048_576, '--optimize-for-size'],
+  ['a board of 512 MB', 501_760, '--optimize-for-size 16384'],
+  ['a machine of 1 GiB', 1_048_576, '--optimize-for-size 16384'],
   ['a larger machine', 1_048_577, ordinary],
   ['a machine of unknown size', undefined, ordinary],
 ] as const) {
