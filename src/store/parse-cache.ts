@@ -25,8 +25,9 @@ const PARSED_TEXT_BYTES_MAX = 16 * 1024 * 1024;
 /** Outdated versions may take this share of the budget. Then all but the latest are dropped. */
 const OUTDATED_SHARE = 1 / 8;
 /**
- * This many of the latest outdated versions stay, because the watchers of their change are about to
- * read them. A deletion makes two: the stored version, and its copy with the deletion's revision.
+ * This many of the latest outdated versions may exceed that share, though not the whole budget,
+ * because the watchers of their change are about to read them. A deletion makes two: the stored
+ * version, and its copy with the deletion's revision.
  */
 const OUTDATED_KEPT = 2;
 

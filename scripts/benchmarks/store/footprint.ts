@@ -1,7 +1,8 @@
 /**
  * The resident memory that objects of several sizes and kinds add to a replica, beside the estimate
  * from which the store's quota is derived (src/store/footprint.ts). Each row has a fresh replica with
- * simulated pods. The replica inherits Node's flags: `--optimize-for-size` gives those of a board.
+ * simulated pods. The replica inherits Node's flags and the allocator's variables, so
+ * `MALLOC_MMAP_THRESHOLD_=16384 node --optimize-for-size` gives those of a board.
  */
 
 import { mkdtemp, readFile, rm } from 'node:fs/promises';
@@ -40,6 +41,8 @@ const configMaps = (count: number, bytes: number): Sample => ({
 const SAMPLES: Record<string, Sample> = {
   tiny: configMaps(45_000, 10),
   medium: configMaps(18_000, 4_000),
+  // Just above the size from which a board gives each buffer whole pages.
+  mapped: configMaps(6_000, 16_400),
   large: configMaps(600, 500_000),
   pods: { path: `${CORE}/pods`, count: 12_000, fields: () => ({ spec: POD_SPEC }) },
   deployments: {
