@@ -33,20 +33,23 @@ t.test("replica memory: for a member of 0.5.0 its Node's capacity is used", asyn
   t.strictSame(smallest(), sized('old', 490));
 });
 
+/** A size at which the quota follows the memory. Up to 496 MiB, the quota is at its minimum. */
+const SMALL_MIB = 522;
+
 t.test('replica memory: a machine like the replicas can hold even a full store', async (t) => {
   const store = createLocalStore();
-  await putMember(store, { ...place('a'), memoryMib: 522 });
+  await putMember(store, { ...place('a'), memoryMib: SMALL_MIB });
   await putMember(store, { ...place('b'), memoryMib: 4096 });
   for (let n = 0; n < 20; n++) {
     const operations = [put(`/core/configmaps/n/a${n}`, { text: 'x'.repeat(MIB) })];
     await store.transact({ checks: [], operations });
   }
   const canHold = (memoryMib: number) => canHoldStore(store, { node: 'spare', memoryMib });
-  t.ok(canHold(522));
-  t.ok(canHold(518), 'another kernel leaves a few MiB less');
-  t.notOk(canHold(492));
+  t.ok(canHold(SMALL_MIB));
+  t.ok(canHold(SMALL_MIB - 4), 'another kernel leaves a few MiB less');
+  t.notOk(canHold(SMALL_MIB - 30));
   await deleteMember(store, 'a');
-  t.notOk(canHold(522), 'among larger replicas, the machine would stop the writes');
+  t.notOk(canHold(SMALL_MIB), 'among larger replicas, the machine would stop the writes');
   await putMember(store, { ...place('c'), memoryMib: 450 });
   t.notOk(canHold(256), 'all of the smallest machines have the same quota');
 });

@@ -142,6 +142,9 @@ function derived(memoryMib: number, quotaBytes?: number) {
   return { quota, replica, fill, fillMib, acceptedKib };
 }
 
+/** A size at which the quota follows the memory. Up to 496 MiB, the quota is at its minimum. */
+const SMALL_MIB = 522;
+
 t.test('quota: without a setting it follows the memory, up to 2 GiB', async (t) => {
   const quotas = [256, 490, 1024, 4096, 16_384].map((mib) => derived(mib).quota.quotaBytes);
   t.strictSame(
@@ -151,7 +154,7 @@ t.test('quota: without a setting it follows the memory, up to 2 GiB', async (t) 
 });
 
 t.test('quota: small objects and pods count with the memory that they take', async (t) => {
-  const [large, small, pods] = [derived(522), derived(522), derived(522)];
+  const [large, small, pods] = [derived(SMALL_MIB), derived(SMALL_MIB), derived(SMALL_MIB)];
   await large.fill('configmaps', 1, 600_000);
   for (let n = 0; n < 6; n++) await small.fill('configmaps', 200, 500);
   for (let n = 0; n < 6; n++) await pods.fill('pods', 200, 500);
@@ -160,7 +163,7 @@ t.test('quota: small objects and pods count with the memory that they take', asy
 });
 
 t.test('quota: the warning comes before the refusal, and both name the replica', async (t) => {
-  const { quota, fillMib, acceptedKib } = derived(522);
+  const { quota, fillMib, acceptedKib } = derived(SMALL_MIB);
   await fillMib(14);
   t.equal(quota.warning(), undefined);
   await fillMib(1);
@@ -176,11 +179,11 @@ t.test('quota: a setting is obeyed, with a warning if it cannot fit', async (t) 
   t.match(quota.warning(), /storeQuotaMib allows 40 MiB .* 256 MiB of memory of replica board/);
   await fillMib(38);
   t.equal(Math.round((await acceptedKib('ordinary')) / 1024), 2);
-  t.equal(derived(522, 30 * MIB).quota.warning(), undefined);
+  t.equal(derived(SMALL_MIB, 30 * MIB).quota.warning(), undefined);
 });
 
 t.test('quota: a store that is found over the quota has its reserves, once', async (t) => {
-  const { replica, fillMib, acceptedKib } = derived(528);
+  const { replica, fillMib, acceptedKib } = derived(SMALL_MIB + 6);
   const accepted = async () => [
     await acceptedKib('ordinary'),
     Math.round((await acceptedKib('upkeep')) / 1024),
@@ -191,6 +194,6 @@ t.test('quota: a store that is found over the quota has its reserves, once', asy
   t.strictSame(await accepted(), [0, 0, 0]);
   await fillMib(5);
   t.strictSame(await accepted(), [0, 1, 4], 'after a member with a larger quota has written');
-  replica.memoryBytes = 532 * MIB;
+  replica.memoryBytes = (SMALL_MIB + 10) * MIB;
   t.strictSame(await accepted(), [0, 1, 4], 'after the quota has changed');
 });
