@@ -22,6 +22,12 @@ import { planOf, readState } from './state.ts';
  */
 export const LOOP_CPU_MS_MAX = 300;
 
+/**
+ * An event loop that computes for so long in one turn hangs, on any machine. The limit on shorter
+ * stalls depends on the machine, so `scripts/bench` checks it.
+ */
+export const LOOP_HANG_CPU_MS = 3_000;
+
 /** Runs a command on a host with this terminal; returns its exit code, as a shell would. */
 export async function labExec(
   name: string,

@@ -4,12 +4,12 @@
  */
 
 import t from 'tap';
+import { LOOP_HANG_CPU_MS } from '../../src/lab/access.ts';
 import { runChaos } from '../../src/lab/chaos/run.ts';
 import { describeVerdict, LAWS, type Law } from '../../src/lab/chaos/verdict.ts';
 import { labDown } from '../../src/lab/index.ts';
 import { secondOpinion } from '../support/second-opinion.ts';
 import { claimLab } from './support/claim.ts';
-import { LOOP_HANG_CPU_MS } from './support/cluster.ts';
 import { endOnSignal } from './support/interruption.ts';
 import { SKEIN } from './support/program.ts';
 

@@ -1,6 +1,7 @@
 /** Two machines and a witness: each is killed and cut in turn, under all checks of a chaos run. */
 
 import t from 'tap';
+import { LOOP_HANG_CPU_MS } from '../../src/lab/access.ts';
 import type { FaultKind } from '../../src/lab/chaos/fault-kinds.ts';
 import { runChaos } from '../../src/lab/chaos/run.ts';
 import type { Step } from '../../src/lab/chaos/schedule.ts';
@@ -8,7 +9,6 @@ import { describeVerdict, LAWS, type Law } from '../../src/lab/chaos/verdict.ts'
 import { labDown } from '../../src/lab/index.ts';
 import { secondOpinion } from '../support/second-opinion.ts';
 import { claimLab } from './support/claim.ts';
-import { LOOP_HANG_CPU_MS } from './support/cluster.ts';
 import { endOnSignal } from './support/interruption.ts';
 import { SKEIN } from './support/program.ts';
 

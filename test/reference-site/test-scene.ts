@@ -1,11 +1,11 @@
 /** The reference site for one test file. */
 
 import type { Test } from 'tap';
-import { longStalls } from '../../src/lab/access.ts';
+import { LOOP_HANG_CPU_MS, longStalls } from '../../src/lab/access.ts';
 import { labDown } from '../../src/lab/index.ts';
 import { leftoversOf } from '../../src/lab/leftovers.ts';
 import { claimLab } from '../e2e/support/claim.ts';
-import { LOOP_HANG_CPU_MS, waitFor } from '../e2e/support/cluster.ts';
+import { waitFor } from '../e2e/support/cluster.ts';
 import { endOnSignal } from '../e2e/support/interruption.ts';
 import { keepEvidence } from './play.ts';
 import { observe, type Scene } from './scene.ts';

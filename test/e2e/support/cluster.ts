@@ -10,7 +10,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { Test } from 'tap';
 import { buildImages } from '../../../scripts/lib/images.ts';
 import type { NodeStatusReport } from '../../../src/control/types.ts';
-import { longStalls } from '../../../src/lab/access.ts';
+import { LOOP_HANG_CPU_MS, longStalls } from '../../../src/lab/access.ts';
 import { LabCluster, type Output, outputOf } from '../../../src/lab/cluster.ts';
 import type { FurtherCluster } from '../../../src/lab/cluster-plan.ts';
 import * as lab from '../../../src/lab/index.ts';
@@ -58,12 +58,6 @@ export type KubectlOptions = {
   /** Default 60 s. */
   readonly deadlineMs?: number;
 };
-
-/**
- * An event loop that computes for so long in one turn hangs, on any machine. The limit on shorter
- * stalls depends on the machine, so `scripts/bench` checks it.
- */
-export const LOOP_HANG_CPU_MS = 3_000;
 
 const DEADLINE_MS = 60_000;
 const POLL_MS_MAX = 1_000;

@@ -1,0 +1,66 @@
+/** Runs Kubernetes' suite with Ginkgo, its test runner. */
+
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { mkdir, open, readFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { ifMissing } from '../../../src/lib/missing-files.ts';
+import type { Programs } from './arguments.ts';
+import { parseReport, type SuiteReport } from './report.ts';
+
+export type GinkgoRun = {
+  readonly programs: Programs;
+  /** Gets the files `<name>.log` and `<name>.json`. */
+  readonly directory: string;
+  readonly name: string;
+  readonly kubeconfig: string;
+  readonly ginkgoFlags: readonly string[];
+  readonly suiteFlags: readonly string[];
+  /** On abort, Ginkgo interrupts the running specs, and still writes its report. */
+  readonly signal: AbortSignal;
+};
+
+/** Only ends a hang: Ginkgo's default of one hour is shorter than a run on two cores. */
+const SUITE_DEADLINE = '8h';
+
+export const logOf = (directory: string, name: string): string => join(directory, `${name}.log`);
+
+/** Rejects if Ginkgo writes no report, as after a flag that it does not know. */
+export async function runGinkgo(run: GinkgoRun): Promise<SuiteReport> {
+  const { programs, directory, name, kubeconfig, signal } = run;
+  signal.throwIfAborted();
+  // Specs and kubectl write caches and temporary files, and must not read the user's kuberc.
+  const home = join(directory, 'home');
+  await mkdir(home, { recursive: true });
+  const args = [
+    '--no-color',
+    '--silence-skips',
+    `--timeout=${SUITE_DEADLINE}`,
+    `--output-dir=${directory}`,
+    `--json-report=${name}.json`,
+    ...run.ginkgoFlags,
+    programs.suite,
+    '--',
+    '--provider=skeleton',
+    `--kubeconfig=${kubeconfig}`,
+    `--kubectl-path=${programs.kubectl}`,
+    ...run.suiteFlags,
+  ];
+  await using log = await open(logOf(directory, name), 'w');
+  const child = spawn(programs.ginkgo, args, {
+    env: { PATH: process.env['PATH'], HOME: home, TMPDIR: home, KUBECONFIG: kubeconfig },
+    stdio: ['ignore', log.fd, log.fd],
+    // In a process group of its own, Ginkgo gets a Ctrl-C only once. A second signal would make it
+    // skip the cleanup of the running specs.
+    detached: true,
+  });
+  const interrupt = (): void => void (child.pid && process.kill(-child.pid, 'SIGINT'));
+  signal.addEventListener('abort', interrupt);
+  await once(child, 'exit').finally(() => signal.removeEventListener('abort', interrupt));
+  const report = await readFile(join(directory, `${name}.json`), 'utf8').catch(
+    ifMissing(undefined),
+  );
+  if (report === undefined)
+    throw new Error(`ginkgo wrote no report; see ${logOf(directory, name)}`);
+  return parseReport(report);
+}

@@ -1,0 +1,81 @@
+/** Reads the JSON report of a run of Ginkgo. Pure. */
+
+import type { Group } from './selection.ts';
+
+export type SpecResult = {
+  readonly name: string;
+  /** Such as `sig-apps`. */
+  readonly sig: string;
+  readonly group: Group;
+  /** `skipped`: the spec found that the cluster lacks what it tests, such as a cloud provider. */
+  readonly outcome: 'passed' | 'failed' | 'skipped';
+  /** The first line of the reason for a failure or a skip. */
+  readonly reason: string;
+};
+
+export type SuiteReport = {
+  /** The specs that were started. */
+  readonly results: readonly SpecResult[];
+  /** Failures outside the specs, such as in the suite's setup, or an interruption. */
+  readonly problems: readonly string[];
+};
+
+/** Go writes an empty list as null. */
+type GinkgoSpec = {
+  readonly ContainerHierarchyTexts: readonly string[] | null;
+  readonly ContainerHierarchyLabels: readonly (readonly string[] | null)[] | null;
+  readonly LeafNodeType: string;
+  readonly LeafNodeText: string;
+  readonly LeafNodeLabels: readonly string[] | null;
+  readonly State: string;
+  readonly Failure?: { readonly Message: string; readonly ForwardedPanic?: string };
+};
+
+type GinkgoSuite = {
+  readonly SpecReports: readonly GinkgoSpec[] | null;
+  readonly SpecialSuiteFailureReasons: readonly string[] | null;
+};
+
+export function parseReport(text: string): SuiteReport {
+  const suites = JSON.parse(text) as readonly GinkgoSuite[];
+  const nodes = suites.flatMap((suite) => suite.SpecReports ?? []).filter(wasStarted);
+  const failedHooks = nodes.filter((node) => !isSpec(node) && outcomeOf(node) === 'failed');
+  return {
+    results: nodes.filter(isSpec).map(resultOf),
+    problems: [
+      ...suites.flatMap((suite) => suite.SpecialSuiteFailureReasons ?? []),
+      ...failedHooks.map((hook) => `${hook.LeafNodeType}: ${reasonOf(hook)}`),
+    ],
+  };
+}
+
+const isSpec = ({ LeafNodeType }: GinkgoSpec): boolean => LeafNodeType === 'It';
+
+/**
+ * Ginkgo also reports a spec as skipped if a filter left it out, or if the run ended before its
+ * turn. Only a spec that skipped itself has a message.
+ */
+const wasStarted = ({ State, Failure }: GinkgoSpec): boolean =>
+  State !== 'pending' && (State !== 'skipped' || Failure !== undefined);
+
+const outcomeOf = ({ State }: GinkgoSpec): SpecResult['outcome'] =>
+  State === 'passed' || State === 'skipped' ? State : 'failed';
+
+function reasonOf({ Failure }: GinkgoSpec): string {
+  const message = Failure?.ForwardedPanic ?? Failure?.Message ?? '';
+  return message.trim().split('\n')[0] ?? '';
+}
+
+function resultOf(spec: GinkgoSpec): SpecResult {
+  const texts = [...(spec.ContainerHierarchyTexts ?? []), spec.LeafNodeText];
+  const labels = [...(spec.ContainerHierarchyLabels ?? []), spec.LeafNodeLabels].flatMap(
+    (some) => some ?? [],
+  );
+  return {
+    name: texts.filter((part) => part !== '').join(' '),
+    sig: labels.find((label) => label.startsWith('sig-')) ?? 'no SIG',
+    group: labels.includes('Conformance') ? 'conformance' : 'further',
+    outcome: outcomeOf(spec),
+    reason: reasonOf(spec),
+  };
+}
