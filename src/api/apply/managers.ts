@@ -5,6 +5,7 @@ import { isRecord } from '../../lib/is-record.ts';
 import { sameJson } from '../../resources/common/equality.ts';
 import type { KubeObject } from '../../resources/types.ts';
 import { type FieldSet, isBare, MEMBER, type MutableFieldSet, union } from './field-set.ts';
+import { inOrder } from './order.ts';
 import { canonicalStep } from './path-element.ts';
 
 /** The identity of a manager; for Apply, it does not include the version. */
@@ -64,7 +65,7 @@ export function entryOf(owner: Manager, time: string | undefined, fieldsV1: Fiel
  * another's fields); an absent or malformed list leaves the stored entries; an empty list, or one
  * with an empty entry, clears them.
  */
-export function entriesFor(object: KubeObject, old: KubeObject): readonly Entry[] {
+export function* entriesFor(object: KubeObject, old: KubeObject): Steps<readonly Entry[]> {
   const given = object.metadata.managedFields;
   const present = entriesIn(old);
   if (given === undefined || given === present) return present;
@@ -72,7 +73,10 @@ export function entriesFor(object: KubeObject, old: KubeObject): readonly Entry[
   if (given.length === 1 && isRecord(given[0]) && isBare(given[0] as FieldSet)) return [];
   if (sameJson(given, present)) return present;
   const read = given.map(readEntry);
-  return read.every((entry) => entry !== undefined) ? read : present;
+  if (!read.every((entry) => entry !== undefined)) return present;
+  const entries: Entry[] = [];
+  for (const entry of read) entries.push({ ...entry, fieldsV1: yield* inOrder(entry.fieldsV1) });
+  return entries;
 }
 
 function readEntry(given: unknown): Entry | undefined {
@@ -130,7 +134,8 @@ function* withinLimit(entries: readonly Entry[]): Steps<Entry[]> {
       continue;
     }
     const who = { manager: OLD_UPDATERS, operation: 'Update', apiVersion } as const;
-    const both = entryOf(who, time, yield* union(first.fieldsV1, entry.fieldsV1));
+    const fields = yield* union(first.fieldsV1, entry.fieldsV1);
+    const both = entryOf(who, time, yield* inOrder(fields));
     oldest.set(apiVersion, both);
     kept.delete(first);
     kept.delete(entry);

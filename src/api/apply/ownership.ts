@@ -4,6 +4,7 @@ import { endsStep, type Steps } from '../../lib/event-loop/time-budget.ts';
 import { OPEN } from '../../resources/common/merge-types.ts';
 import type { MergeType } from '../../resources/schema-types.ts';
 import { asMember, type FieldSet, MEMBER, type MutableFieldSet, NOTHING } from './field-set.ts';
+import { orderSteps } from './order.ts';
 import { fieldStep, itemStep, valueStep } from './path-element.ts';
 
 /**
@@ -79,12 +80,17 @@ function* nodeFrom(
     return last.node;
   }
   const isList = type.shape === 'keyed' || type.shape === 'set';
-  const node: MutableFieldSet = {};
+  const found = new Map<string, FieldSet>();
   for (const [at, name] of names.entries()) {
     if (endsStep()) yield;
     const inner = below[at] ?? MEMBER;
-    if (isList) node[name] = asMember(inner);
-    else node[fieldStep(name)] = isDeclared(type, name) ? inner : asMember(inner);
+    if (isList) found.set(name, asMember(inner));
+    else found.set(fieldStep(name), isDeclared(type, name) ? inner : asMember(inner));
+  }
+  const node: MutableFieldSet = {};
+  for (const step of yield* orderSteps([...found.keys()])) {
+    if (endsStep()) yield;
+    node[step] = found.get(step) ?? MEMBER;
   }
   madeLast.set(type, { names, below, node });
   return node;

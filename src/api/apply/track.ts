@@ -11,6 +11,7 @@ import type { RequestContext, Target } from '../types.ts';
 import { Change, isWithoutEffect, ownable } from './change.ts';
 import { difference, isBare, NOTHING, outside, union } from './field-set.ts';
 import { arrange, type Entry, entriesFor, entryOf, type Manager, sameManager } from './managers.ts';
+import { inOrder } from './order.ts';
 import { fieldsOf } from './ownership.ts';
 
 /** Manager of a caller without a field manager. */
@@ -56,7 +57,7 @@ export function* trackChange(
   { old, object }: { readonly old: KubeObject; readonly object: KubeObject },
   nowIso: string,
 ): Steps<void> {
-  const entries = entriesFor(object, old);
+  const entries = yield* entriesFor(object, old);
   yield;
   // managedFields have no owner: they must not count as a difference.
   object.metadata.managedFields = old.metadata.managedFields;
@@ -85,7 +86,9 @@ function* entriesAfter(
   const known = entries.find((entry) => sameManager(entry, manager));
   const others = entries.filter((entry) => entry !== known);
   const left = known === undefined ? NOTHING : yield* outside(known.fieldsV1, own.removed);
-  const mine = entryOf(manager, takes ? nowIso : known?.time, yield* union(left, own.changed));
+  const all = yield* union(left, own.changed);
+  const fields = all === left ? left : yield* inOrder(all);
+  const mine = entryOf(manager, takes ? nowIso : known?.time, fields);
   return yield* arrange([...(yield* release(others, change)), mine]);
 }
 

@@ -134,3 +134,43 @@ t.test('managed fields: an apply that creates needs the permission to create', a
   });
   await t.rejects(get('configmaps', 'default', 'a'), { message: /not found/ });
 });
+
+t.test("managed fields: the elements of a set are in upstream's order", async (t) => {
+  const setOf = (object: Loose, manager: string) => JSON.stringify(owners(object)[manager]);
+  const harness = await withMap('a', { zebra: '1', ant: '1' });
+  await update(harness, 'b', { metadata: { labels: { z: '1' } }, data: { y: '1' } });
+  const changed = await update(harness, 'b', { data: { bee: '1' } });
+  t.equal(setOf(changed, 'a'), '{"f:data":{"f:ant":{},"f:zebra":{}}}');
+  t.equal(
+    setOf(changed, 'b'),
+    '{"f:data":{"f:bee":{},"f:y":{}},"f:metadata":{"f:labels":{"f:z":{}}}}',
+  );
+
+  const fieldsV1 = { 'f:data': { 'f:y': {}, 'f:bee': {} } };
+  const entry = { ...changed.metadata.managedFields[0], manager: 'c', fieldsV1 };
+  const taken = await update(harness, 'b', { metadata: { managedFields: [entry] } });
+  t.equal(setOf(taken, 'c'), '{"f:data":{"f:bee":{},"f:y":{}}}', 'also those of a client');
+
+  const { verbs, context, target } = harness;
+  const ports = [443, 80].map((port) => ({ name: `p${port}`, port }));
+  const body = { apiVersion: 'v1', kind: 'Service', metadata: { name: 's' }, spec: { ports } };
+  const where = target('services', 'default', 's');
+  const service = await verbs.patch(context({ fieldManager: 'a' }), where, { type: 'apply', body });
+  t.strictSame(Object.keys(owners(parse(service)).a['f:spec']['f:ports']), [
+    'k:{"port":80,"protocol":"TCP"}',
+    'k:{"port":443,"protocol":"TCP"}',
+  ]);
+});
+
+t.test('managed fields: a set of thousands is in order too', async (t) => {
+  const names = Array.from({ length: 3000 }, (_, at) => `k${(at * 7919) % 3000}`);
+  const harness = await withMap('a', Object.fromEntries(names.map((name) => [name, ''])));
+  const { a } = owners(await harness.get('configmaps', 'default', 'a'));
+  t.equal(
+    Object.keys(a['f:data']).join(),
+    names
+      .map((name) => `f:${name}`)
+      .sort()
+      .join(),
+  );
+});
