@@ -40,6 +40,11 @@ export type FieldError = {
   readonly badValue?: unknown;
   /** The explanation that ends the message, after the field, the error type and the value. */
   readonly detail: string;
+  /**
+   * Set if the validator has decided how an update treats the error: `refused` even if the stored
+   * object has it too, or `excused`, which makes it a warning. Absent: see `refuseChange`.
+   */
+  readonly onUpdate?: 'refused' | 'excused';
 };
 
 /** A column of `kubectl get`; priority 0 always shown, 1 with -o wide. */

@@ -4,7 +4,7 @@
  */
 
 import { TimeBudget } from '../../lib/event-loop/time-budget.ts';
-import { fieldErrorText } from '../../resources/common/field-errors.ts';
+import { fieldErrorText, listedErrors } from '../../resources/common/field-errors.ts';
 import type { FieldError, KubeObject, Validators } from '../../resources/types.ts';
 import type { VerbRequest } from '../admission/types.ts';
 import { findErrors } from '../evaluation/evaluate.ts';
@@ -48,7 +48,7 @@ export type ObjectChange = { readonly object: KubeObject; readonly old: KubeObje
 /**
  * Rejects with 422, one cause per error that `validator` finds in the change and would not find without
  * it (ratcheting). Rules become stricter over time; without this, an object that an older version
- * accepted could not even lose its finalizers.
+ * accepted could not even lose its finalizers. An error with `onUpdate` is treated as that says.
  */
 export async function refuseChange(
   { verbs, context, target }: VerbRequest,
@@ -60,14 +60,17 @@ export async function refuseChange(
     typeof validator === 'string'
       ? findErrors(context.user, target, { validator, object: state, old })
       : collectErrors(() => validator(state, old));
-  const errors = await errorsOf(object);
-  if (errors.length === 0) return;
+  const found = await errorsOf(object);
+  const excused = found.filter(({ onUpdate }) => onUpdate === 'excused');
+  for (const error of listedErrors(excused)) warnOnce(context, fieldErrorText(error));
+  const errors = found.filter(({ onUpdate }) => onUpdate !== 'excused');
+  if (errors.every(({ onUpdate }) => onUpdate === 'refused')) return refuse(target, object, errors);
   if (timeBudget.isSpent) await timeBudget.yieldNow();
   const before = new Set((await errorsOf(old)).map(fieldErrorText));
   refuse(
     target,
     object,
-    errors.filter((error) => !before.has(fieldErrorText(error))),
+    errors.filter((error) => error.onUpdate === 'refused' || !before.has(fieldErrorText(error))),
   );
 }
 

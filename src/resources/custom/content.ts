@@ -23,8 +23,8 @@ const UNCHECKED =
   'some validation rules were not checked because the object was invalid; correct the existing errors to complete validation';
 
 /**
- * Validates an object, and returns its errors after those already `found`. If `old` is given, only
- * errors that the update causes are reported (ratcheting).
+ * Validates an object, and returns its errors after those already `found`. If `old` is given,
+ * unchanged values pass the schema, and their failed rules are marked as excused (ratcheting).
  */
 export type ContentCheck = (
   found: readonly FieldError[],
@@ -54,10 +54,9 @@ export function contentCheck(
   };
 }
 
-/** Duplicates in the stored object do not block other changes (ratcheting). */
+/** As upstream, an object that is stored with a duplicate is not checked for any (ratcheting). */
 function newDuplicates(root: SchemaNode, object: KubeObject, old?: KubeObject): FieldError[] {
   const found = findDuplicates(object, root, '');
   if (found.length === 0 || old === undefined) return found;
-  const before = new Set(findDuplicates(old, root, '').map(({ field }) => field));
-  return found.filter(({ field }) => !before.has(field));
+  return findDuplicates(old, root, '').length > 0 ? [] : found;
 }

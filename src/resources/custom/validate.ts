@@ -5,7 +5,7 @@
  */
 
 import { spend } from '../../lib/event-loop/work-budget.ts';
-import { isJsonNumber, parseJson, toBigInt, withSortedKeys } from '../../lib/exact-json.ts';
+import { isJsonNumber, parseJson, toBigInt } from '../../lib/exact-json.ts';
 import { sameJson } from '../common/equality.ts';
 import {
   duplicate,
@@ -18,6 +18,7 @@ import {
 import { hasFormat, isInRange } from '../patterns/formats.ts';
 import type { SchemaNode } from '../schema-types.ts';
 import type { FieldError } from '../types.ts';
+import { correlated, isUnchanged, keyOf, oldMember } from './correlation.ts';
 import { memberNode } from './schema.ts';
 
 type Json = Readonly<Record<string, unknown>>;
@@ -59,7 +60,7 @@ export function validateValue(
     checkObject(value as Json, node, path, errors, old);
   }
   checkCombinations(value, node, path, errors);
-  return errors;
+  return errors.length > 0 && isUnchanged(value, old, node) ? [] : errors;
 }
 
 /** OpenAPI's name for a value's type. */
@@ -158,19 +159,10 @@ function checkArray(
   }
   const { items } = node;
   if (items === undefined) return;
-  const before = Array.isArray(old) ? correlated(old, node) : undefined;
+  const before = correlated(old, node);
   value.forEach((item, index) => {
-    errors.push(...validateValue(item, items, `${path}[${index}]`, before?.(item)));
+    errors.push(...validateValue(item, items, `${path}[${index}]`, before(item)));
   });
-}
-
-/** Finds the old value of an item: by its keys in lists of type map, by equality in others. */
-export function correlated(
-  old: readonly unknown[],
-  node: SchemaNode,
-): (item: unknown) => unknown | undefined {
-  const byKey = new Map(old.map((item) => [keyOf(item, node), item]));
-  return (item) => byKey.get(keyOf(item, node));
 }
 
 function checkObject(
@@ -194,7 +186,6 @@ function checkObject(
   for (const name of node.required) {
     if (!Object.hasOwn(value, name)) errors.push(required(join(path, name)));
   }
-  const before = typeof old === 'object' && old !== null && !Array.isArray(old) ? old : undefined;
   for (const name of names) {
     const inner = memberNode(node, name);
     if (inner === undefined) {
@@ -205,9 +196,7 @@ function checkObject(
       }
       continue;
     }
-    errors.push(
-      ...validateValue(value[name], inner, join(path, name), (before as Json | undefined)?.[name]),
-    );
+    errors.push(...validateValue(value[name], inner, join(path, name), oldMember(old, name)));
   }
 }
 
@@ -306,23 +295,6 @@ export function findDuplicates(value: unknown, node: SchemaNode, path: string): 
 }
 
 const isNoObject = (item: unknown): boolean => typeof item !== 'object' || Array.isArray(item);
-
-/** The identity of an item, as JSON: its keys in a list of type map, else the whole item. */
-function keyOf(item: unknown, { listType, listMapKeys, items }: SchemaNode): string {
-  if (listType !== 'map' || typeof item !== 'object' || item === null) return canonical(item);
-  const keys = listMapKeys.map((key) => [
-    key,
-    (item as Json)[key] ?? items?.properties.get(key)?.source.default,
-  ]);
-  return canonical(Object.fromEntries(keys));
-}
-
-/** JSON with sorted keys. */
-function canonical(value: unknown): string {
-  const text = JSON.stringify(value ?? null, withSortedKeys);
-  spend(STEPS_PER_SCALAR + text.length);
-  return text;
-}
 
 function invalidInBody(path: string, badValue: unknown, sentence: string): FieldError {
   return invalid(path || ROOT_FIELD, badValue, `${path} in body ${sentence}`);

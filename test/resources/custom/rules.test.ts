@@ -23,7 +23,7 @@ function errorsOf(spec: JSONSchemaProps, value: unknown, old?: unknown): string[
   const object = (spec: unknown) => ({ metadata: { name: 'x' }, spec }) as unknown as KubeObject;
   const errors =
     old === undefined ? check([], object(value)) : check([], object(value), object(old));
-  return errors.map(fieldErrorText);
+  return errors.filter(({ onUpdate }) => onUpdate !== 'excused').map(fieldErrorText);
 }
 
 function definitionErrors(spec: JSONSchemaProps): string[] {

@@ -11,14 +11,14 @@ import { compile, type Program, usableMessage } from '../../cel/program.ts';
 import type { Variables } from '../../cel/steps.ts';
 import { DYN } from '../../cel/types.ts';
 import { NO_OVERLOAD, Optional } from '../../cel/values.ts';
-import { sameJson } from '../../common/equality.ts';
 import { duplicate, forbidden, invalid, required } from '../../common/field-errors.ts';
 import type { ValidationRule } from '../../generated/kinds.ts';
 import type { SchemaNode } from '../../schema-types.ts';
 import type { FieldError } from '../../types.ts';
+import { correlated, isUnchanged, oldMember } from '../correlation.ts';
 import { fieldNames, parseJsonPath } from '../json-path.ts';
 import { memberNode } from '../schema.ts';
-import { correlated, ROOT_FIELD } from '../validate.ts';
+import { ROOT_FIELD } from '../validate.ts';
 import { ruleEnvironment, selfType } from './types.ts';
 import { celValue } from './values.ts';
 
@@ -43,12 +43,21 @@ export class Rules {
     this.#root = root;
   }
 
-  /** Validates an object that satisfies its schema. `old` is its state before an update. */
+  /**
+   * Validates an object that satisfies its schema. `old` is its state before an update. A rule
+   * without `oldSelf` that fails for an unchanged value is excused (ratcheting).
+   */
   check(object: unknown, old?: unknown): FieldError[] {
     if (!this.#root.hasRules) return [];
-    const run: Run = { errors: [], left: TOTAL_COST_MAX };
-    this.#walk({ value: object, old }, this.#root, '', run);
-    return run.errors;
+    const runs: Runs = {
+      refused: { errors: [], left: TOTAL_COST_MAX },
+      excused: { errors: [], left: TOTAL_COST_MAX },
+    };
+    this.#walk({ value: object, old, isInUnchanged: false }, this.#root, '', runs);
+    if (old === undefined) return runs.refused.errors;
+    return (['refused', 'excused'] as const).flatMap((onUpdate) =>
+      runs[onUpdate].errors.map((error) => ({ ...error, onUpdate })),
+    );
   }
 
   #rulesOf(node: SchemaNode): readonly Compiled[] {
@@ -66,11 +75,16 @@ export class Rules {
     return compiled;
   }
 
-  #walk(states: States, node: SchemaNode, path: string, run: Run): void {
+  #walk(states: States, node: SchemaNode, path: string, runs: Runs): void {
     const { value, old } = states;
     if (!node.hasRules || value === null || value === undefined) return;
+    if (runs.refused.left < 0) return;
+    // The items of a list may have no old values, and are then unchanged only with their list.
+    const isCompared = node.rules.length > 0 || Array.isArray(value);
+    const isInUnchanged = states.isInUnchanged || (isCompared && isUnchanged(value, old, node));
     for (const rule of this.#rulesOf(node)) {
-      if (run.left < 0) return;
+      const run = isInUnchanged && !isTransition(rule) ? runs.excused : runs.refused;
+      if (run.left < 0) continue;
       spend(STEPS_PER_RULE);
       const error = check(rule, states, { node, path }, run);
       if (error !== undefined) run.errors.push(error);
@@ -78,31 +92,43 @@ export class Rules {
     if (Array.isArray(value)) {
       const { items } = node;
       if (items === undefined) return;
-      const before =
-        Array.isArray(old) && node.listType === 'map' ? correlated(old, node) : undefined;
+      const before = correlated(old, node);
       value.forEach((item, index) => {
-        this.#walk({ value: item, old: before?.(item) }, items, `${path}[${index}]`, run);
+        this.#walk(
+          { value: item, old: before(item), isInUnchanged },
+          items,
+          `${path}[${index}]`,
+          runs,
+        );
       });
       return;
     }
     if (typeof value !== 'object') return;
-    const before = typeof old === 'object' && old !== null ? old : {};
     for (const [name, inner] of Object.entries(value)) {
       const below = memberNode(node, name);
       if (below === undefined) continue;
-      const state = { value: inner, old: (before as Record<string, unknown>)[name] };
-      this.#walk(state, below, memberPath(path, node, name), run);
+      const state = { value: inner, old: oldMember(old, name), isInUnchanged };
+      this.#walk(state, below, memberPath(path, node, name), runs);
     }
   }
 }
 
-type States = { readonly value: unknown; readonly old: unknown };
+type States = {
+  readonly value: unknown;
+  readonly old: unknown;
+  /** True if the value is part of one that the update leaves unchanged. */
+  readonly isInUnchanged: boolean;
+};
 type Position = { readonly node: SchemaNode; readonly path: string };
 type Run = {
   readonly errors: FieldError[];
   /** Remaining cost budget of the object; below zero no further rule runs. */
   left: number;
 };
+/** Excused rules have their own budget, so that they cannot keep the others from running. */
+type Runs = Readonly<Record<'refused' | 'excused', Run>>;
+
+const isTransition = ({ program }: Compiled): boolean => program.globals.includes('oldSelf');
 
 function check(
   compiled: Compiled,
@@ -112,10 +138,8 @@ function check(
 ): FieldError | undefined {
   const { rule, program } = compiled;
   const isOptional = rule.optionalOldSelf === true;
-  const isTransition = program.globals.includes('oldSelf');
-  if (isTransition && (old === undefined || old === null) && !isOptional) return undefined;
-  // Rules do not apply to unchanged values (ratcheting).
-  if (!isTransition && old !== undefined && sameJson(value, old)) return undefined;
+  if (isTransition(compiled) && (old === undefined || old === null) && !isOptional)
+    return undefined;
   const states = { self: value, oldSelf: old ?? (isOptional ? null : undefined) };
   const variables = new JsonMap(states, (state, name) => {
     const converted = celValue(state, node, !program.isWellTyped);
