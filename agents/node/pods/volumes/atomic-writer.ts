@@ -100,10 +100,9 @@ async function isSame(directory: string, payload: Payload): Promise<boolean> {
     if (wanted === undefined) return false;
     const data = await readFile(join(directory, path)).catch(() => undefined);
     if (data === undefined || !data.equals(wanted.data)) return false;
-    const { mode, gid } = await lstat(join(directory, path));
-    if ((mode & 0o7777) !== wanted.mode || (wanted.gid !== undefined && gid !== wanted.gid)) {
-      return false;
-    }
+    const { mode, uid, gid } = await lstat(join(directory, path));
+    const isOwned = uid === (wanted.uid ?? uid) && gid === (wanted.gid ?? gid);
+    if ((mode & 0o7777) !== wanted.mode || !isOwned) return false;
   }
   return true;
 }

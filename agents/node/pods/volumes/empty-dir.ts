@@ -7,13 +7,13 @@ import type { Pod, Volume } from '../../../common/kinds.ts';
 import type { FieldContext } from '../common/downward-api.ts';
 import { memoryBytes } from '../common/resources.ts';
 import type { Mounter } from './mounter.ts';
+import { SETGID } from './ownership.ts';
 
 type EmptyDir = NonNullable<Volume['emptyDir']>;
 
 const MODE = 0o777;
 /** World-writable with the sticky bit, like the root of any tmpfs. */
 export const MODE_IN_MEMORY = 0o1777;
-const SETGID = 0o2000;
 /** The medium HugePages, optionally with a size: HugePages-2Mi. */
 const HUGE_PAGES = 'HugePages';
 const HUGE_PAGES_RESOURCE = 'hugepages-';

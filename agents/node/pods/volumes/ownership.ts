@@ -13,7 +13,7 @@ export type ChangePolicy = 'Always' | 'OnRootMismatch';
 const READ_WRITE = 0o660;
 const READ = 0o440;
 const EXECUTE = 0o110;
-const SETGID = 0o2000;
+export const SETGID = 0o2000;
 const PERMISSIONS = 0o7777;
 /** Limits recursion: each level holds a descriptor open, and users control the depth. */
 const DEPTH_MAX = 500;

@@ -11,6 +11,7 @@ import type {
   VolumeProjection,
 } from '../../../common/kinds.ts';
 import { type FieldContext, fieldValue, resourceFieldValue } from '../common/downward-api.ts';
+import { containersOf } from '../common/pod-spec.ts';
 import type { ObjectSource, TrustSource } from '../ports.ts';
 import type { Payload, VolumeFile } from './atomic-writer.ts';
 import type { Credential, Credentials } from './certificates/types.ts';
@@ -203,29 +204,31 @@ function addProjected(
   if (clusterTrustBundle) {
     const anchors = trustAnchors(clusterTrustBundle, context.objects.trustBundles());
     if (anchors.kind === 'missing') return anchors.message;
-    const data = Buffer.from(anchors.pem, 'utf8');
-    files.set(clusterTrustBundle.path, { data, mode: defaultMode ?? MODE_DEFAULT });
+    files.set(clusterTrustBundle.path, privateFile(context, anchors.pem, defaultMode));
     return undefined;
   }
   const [kind = 'unknown'] = Object.keys(source);
   return `projected volume sources of type ${kind} are not supported by this node`;
 }
 
-/** A token or a key gets mode 0600 if the pod has an fsGroup or a single runAsUser. */
+/**
+ * A token, a key or a trust bundle. If all containers have the same runAsUser, that user owns the
+ * file. With such an owner or with an fsGroup, the mode is 0600 whatever the volume says.
+ */
 function privateFile(
   { fields: { pod } }: PayloadContext,
   text: string,
   mode = MODE_DEFAULT,
 ): VolumeFile {
   const data = Buffer.from(text, 'utf8');
-  if (pod.spec.securityContext?.fsGroup !== undefined) return { data, mode: MODE_PRIVATE };
   const users = new Set(
-    [...(pod.spec.initContainers ?? []), ...pod.spec.containers].map(
-      (spec) => spec.securityContext?.runAsUser ?? pod.spec.securityContext?.runAsUser,
+    containersOf(pod).map(
+      ({ spec }) => spec.securityContext?.runAsUser ?? pod.spec.securityContext?.runAsUser,
     ),
   );
   const [uid] = users;
-  return users.size === 1 && uid !== undefined ? { data, mode: MODE_PRIVATE, uid } : { data, mode };
+  if (users.size === 1 && uid !== undefined) return { data, mode: MODE_PRIVATE, uid };
+  return { data, mode: pod.spec.securityContext?.fsGroup === undefined ? mode : MODE_PRIVATE };
 }
 
 /** fsGroup owns every file and may read it. */

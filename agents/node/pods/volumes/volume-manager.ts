@@ -25,10 +25,13 @@ import { MODE_IN_MEMORY, setUpEmptyDir } from './empty-dir.ts';
 import { UserFiles } from './file-work.ts';
 import { setUpGitRepo } from './git-repo.ts';
 import { type Mounter, namesIn } from './mounter.ts';
+import { nestedMountPoints } from './nested-mounts.ts';
 import { type MountedVolume, mountedAt, type Outcome, setUpFailed } from './outcome.ts';
+import { SETGID, setVolumeOwnership } from './ownership.ts';
 import { hasPayload, isImmutable, payloadOf } from './payload.ts';
 import { Holders, PersistentVolumes } from './persistent.ts';
 import { type ReplicatedHost, ReplicatedVolumes } from './replicated.ts';
+import { makeInside } from './safe-path.ts';
 import { SubPaths, type SubPathUse } from './sub-paths.ts';
 import type { TokenManager } from './tokens.ts';
 
@@ -328,8 +331,17 @@ export class VolumeManager {
     if (result.kind === 'missing') return result.message;
     await mkdir(path, { recursive: true });
     // The mode of the emptyDir that wraps these volumes upstream.
-    await chmod(path, volume.configMap ? 0o777 : MODE_IN_MEMORY);
-    await writeAtomically(path, result.payload);
+    const mode = volume.configMap ? 0o777 : MODE_IN_MEMORY;
+    const gid = fields.pod.spec.securityContext?.fsGroup;
+    await chmod(path, gid === undefined ? mode : mode | SETGID);
+    const hasChanged = await writeAtomically(path, result.payload);
+    for (const point of nestedMountPoints(fields.pod, volume.name, result.payload)) {
+      await makeInside(path, point);
+    }
+    if (gid === undefined) return undefined;
+    // The files have the group from the start. This gives it to the directories and links.
+    const policy = hasChanged ? 'Always' : 'OnRootMismatch';
+    await setVolumeOwnership(path, { gid, readOnly: true, policy, signal });
     return undefined;
   }
 

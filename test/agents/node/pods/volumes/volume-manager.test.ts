@@ -120,6 +120,10 @@ t.test('volumes: only the pod’s user can read a token', async (t) => {
   t.match(of({}), { mode: 0o644 });
   t.match(of({ securityContext: { runAsUser: 1000 } }), { mode: 0o600, uid: 1000 });
   t.match(of({ securityContext: { fsGroup: 7 } }), { mode: 0o640, gid: 7 });
+  const securityContext = { runAsUser: 1000, fsGroup: 7 };
+  t.match(of({ securityContext }), { mode: 0o640, uid: 1000, gid: 7 });
+  const initContainers = [{ name: 'other', securityContext: { runAsUser: 1001 } }];
+  t.equal(of({ securityContext, initContainers })?.uid, undefined, 'two users: root owns it');
 });
 
 t.test('volumes: a token is replaced when the signing key has changed', async (t) => {

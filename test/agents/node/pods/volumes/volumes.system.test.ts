@@ -218,3 +218,49 @@ until test -e /data/end; do sleep 0.1; done; rm /data/end`;
     t.equal(await ended, 'started\n');
   });
 });
+
+t.test('volumes: owners and modes of projected files follow runAsUser and fsGroup', async (t) => {
+  const items = [{ path: 'sub/name', mode: 0o400, fieldRef: { fieldPath: 'metadata.name' } }];
+  const sources = [
+    { serviceAccountToken: { path: 'token' } },
+    { clusterTrustBundle: { name: 'absent', optional: true, path: 'trust' } },
+    { downwardAPI: { items } },
+  ];
+  const listed = async (name: string, securityContext: object) => {
+    const script = 'cd /v; stat -Lc "%n %u:%g %a" . ..data sub sub/name token trust';
+    const volumes = [{ name: 'v', projected: { sources } }];
+    return (await printed(name, script, volumes, {}, { securityContext })).trim().split('\n');
+  };
+  t.strictSame(await listed('owner-both', { runAsUser: 1500, fsGroup: 2500 }), [
+    '. 0:2500 3777',
+    '..data 0:2500 2755',
+    'sub 0:2500 2755',
+    'sub/name 0:2500 440',
+    'token 1500:2500 640',
+    'trust 1500:2500 640',
+  ]);
+  t.strictSame(await listed('owner-user', { runAsUser: 1500 }), [
+    '. 0:0 1777',
+    '..data 0:0 755',
+    'sub 0:0 755',
+    'sub/name 0:0 400',
+    'token 1500:0 600',
+    'trust 1500:0 600',
+  ]);
+});
+
+t.test('volumes: a volume can be mounted inside a read-only projected one', async (t) => {
+  const items = [{ path: 'name', fieldRef: { fieldPath: 'metadata.name' } }];
+  const volumeMounts = [
+    { name: 'outer', mountPath: '/outer/' },
+    { name: 'inner', mountPath: '/outer/a/b' },
+  ];
+  const volumes = [
+    { name: 'outer', downwardAPI: { items } },
+    { name: 'inner', emptyDir: {} },
+  ];
+  const containers = [{ ...shell('touch /outer/a/b/c && cat /outer/name'), volumeMounts }];
+  await node.run('nested', { ...once, volumes, containers });
+  const hasEnded = (pod?: Pod) => ['Succeeded', 'Failed'].includes(pod?.status?.phase ?? '');
+  t.equal((await node.podUntil('nested', 'has ended', hasEnded))?.status?.phase, 'Succeeded');
+});
