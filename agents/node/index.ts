@@ -28,7 +28,7 @@ import type { ImageFolderOptions, LoadedImages } from './image-folder/ports.ts';
 import { createIngressAgent, type IngressOptions } from './ingress/ingress-agent.ts';
 import { createManifestsAgent } from './manifests/manifests-agent.ts';
 import { sandboxOf } from './network/attachments.ts';
-import { hasOwnCni } from './network/cni.ts';
+import { hasOtherPlugins } from './network/cni-directory.ts';
 import { VXLAN_PORT } from './network/links.ts';
 import { createNetworkAgent, type NetworkAgent, type NetworkOptions } from './network/network.ts';
 import type { PodNetworkAgent } from './network/pod-network.ts';
@@ -38,7 +38,7 @@ import type { PodsAgentDeps, PodsAgentOptions } from './pods/options.ts';
 import { createPodsAgent, type PodsAgent } from './pods/pods-agent.ts';
 import { createPolicyAgent, type PolicyAgentOptions } from './policy/agent.ts';
 import { openProxyKernel } from './proxy/kernel.ts';
-import { createProxyAgent } from './proxy/proxy.ts';
+import { createProxyAgent, type ProxyOptions } from './proxy/proxy.ts';
 import { DeletedSpace } from './volumes/deleted-space.ts';
 import { createDeletedSpaceAgent } from './volumes/deleted-space-agent.ts';
 import { createVolumesAgent } from './volumes/local/local-provisioner.ts';
@@ -81,6 +81,7 @@ export type NodeAgentsDeps = NodeAgentDeps & {
 
 export type NodeAgentsOptions = {
   readonly network: NetworkOptions;
+  readonly proxy: ProxyOptions;
   readonly policy: Omit<PolicyAgentOptions, 'tunnelPort'>;
   readonly announcer: AnnouncerOptions;
   readonly dns: DnsOptions;
@@ -113,7 +114,7 @@ export type NodeAgents = {
 export function createNodeAgents(deps: NodeAgentsDeps, options: NodeAgentsOptions): NodeAgents {
   const { client, followOutOfReach } = deps.routing;
   const routed = { ...deps, client, members: { ...deps.members, followOutOfReach } };
-  const proxy = createProxyAgent({ ...routed, kernel: openProxyKernel(deps) }, options.network);
+  const proxy = createProxyAgent({ ...routed, kernel: openProxyKernel(deps) }, options.proxy);
   const network = createNetworkAgent(
     {
       ...deps,
@@ -135,7 +136,7 @@ export function createNodeAgents(deps: NodeAgentsDeps, options: NodeAgentsOption
   const { agents: volumes, ...ofVolumes } = volumesOnDisk(deps, options);
   // Another CNI plugin may look its pod up in the API, and would then refuse every test sandbox.
   const probeNetwork = async () =>
-    (await hasOwnCni(options.network.confDir)) ? undefined : network.pods;
+    (await hasOtherPlugins(options.network.confDir)) ? undefined : network.pods;
   const pods = createPodsAgent(
     { ...deps, ...deps.pods, network: podNetwork, probeNetwork, ...ofVolumes },
     { ...options.pods, clusterDns: clusterDnsOf(dns, options.dns) },

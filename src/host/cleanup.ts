@@ -11,6 +11,7 @@ import { keptLogsLink, keptLogsName } from '../../agents/node/common/container-l
 import { stopDaemons } from '../../agents/node/common/daemon.ts';
 import { openNftables } from '../../agents/node/common/nftables/libnftables.ts';
 import { removeResolver } from '../../agents/node/dns/dns-agent.ts';
+import { removeBuiltInFile } from '../../agents/node/network/cni-directory.ts';
 import { createCniRunner } from '../../agents/node/network/cni-runner.ts';
 import { removeNetwork } from '../../agents/node/network/links.ts';
 import { createPodNetwork } from '../../agents/node/network/pod-network.ts';
@@ -111,6 +112,8 @@ export async function cleanUpHost(
     log,
   });
   await attempt('the addresses of pods', () => pods.collect(new Set(), deadline()));
+  // After the pods' DEL, for which Multus may read the file.
+  await attempt('the CNI configuration', () => removeBuiltInFile(config.cniConfDir));
   await attempt('the addresses of load balancers', () => removeAnnouncements(log));
   await attempt('the DNS resolver', () => removeResolver());
   await attempt('the daemons', () => stopDaemons());

@@ -6,6 +6,7 @@
 import { existsSync } from 'node:fs';
 import { readFile, rmdir } from 'node:fs/promises';
 import { isDeepStrictEqual } from 'node:util';
+import { withdrawBuiltInFile } from '../../agents/node/network/cni-directory.ts';
 import { readInterfaces } from '../../agents/node/network/links.ts';
 import { pendingSysctls, restoreSysctls, type Sysctls } from '../../agents/node/network/sysctls.ts';
 import { dataPaths } from '../data-directory/data-dir.ts';
@@ -22,7 +23,10 @@ import {
 
 type HostChanges = {
   /** The settings of the last start that the cleanup needs. */
-  readonly settings?: Pick<NodeConfig, 'dockerSocket' | 'cgroupRoot' | 'cniBinDirs' | 'kubeletDir'>;
+  readonly settings?: Pick<
+    NodeConfig,
+    'dockerSocket' | 'cgroupRoot' | 'cniBinDirs' | 'cniConfDir' | 'kubeletDir'
+  >;
   /** The values from before the node changed them. */
   readonly sysctls?: Sysctls;
   /** Those of SHARED_DIRECTORIES that did not exist before the first start. */
@@ -40,6 +44,8 @@ const SHARED_DIRECTORIES = [
   '/var/log/pods',
   '/var/lib/unbound',
   '/run/wireguard',
+  '/etc/cni/net.d',
+  '/etc/cni',
 ];
 
 /**
@@ -47,16 +53,19 @@ const SHARED_DIRECTORIES = [
  * node is about to create.
  */
 export async function recordHostChanges(config: NodeConfig, cluster: CidrSettings): Promise<void> {
-  const { dataDir, dockerSocket, cgroupRoot, cniBinDirs, kubeletDir } = config;
+  const { dataDir, dockerSocket, cgroupRoot, cniBinDirs, cniConfDir, kubeletDir } = config;
   const known = await readHostChanges(dataDir);
   const pending = await pendingSysctls(cidrsOf(cluster).clusterCidrs.map(familyOf));
   const networkManager = hasNetworkManager() ? NETWORK_MANAGER_DROP_IN : undefined;
   const changes: HostChanges = {
-    settings: { dockerSocket, cgroupRoot, cniBinDirs, kubeletDir },
+    settings: { dockerSocket, cgroupRoot, cniBinDirs, cniConfDir, kubeletDir },
     sysctls: { ...pending, ...known.sysctls },
     directories: known.directories ?? SHARED_DIRECTORIES.filter((path) => !existsSync(path)),
     ...(networkManager && { networkManager }),
   };
+  const formerDir = known.settings?.cniConfDir;
+  // A failure is ignored: the former directory may have been given up because it is read-only.
+  if (formerDir && formerDir !== cniConfDir) await withdrawBuiltInFile(formerDir).catch(() => {});
   if (!isDeepStrictEqual(changes, known))
     await writePrivateFile(dataPaths(dataDir).hostChanges, JSON.stringify(changes));
   // A failure is ignored: the node repairs its links in any case, and `skein doctor` reports the

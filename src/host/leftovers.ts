@@ -2,7 +2,8 @@
 
 import { readdir, readlink } from 'node:fs/promises';
 import { basename, join } from 'node:path';
-import { readConfig } from '../../agents/node/network/cni.ts';
+import { isBuiltIn } from '../../agents/node/network/cni.ts';
+import { readConfig } from '../../agents/node/network/cni-directory.ts';
 import { readTextFile } from '../lib/decode-text.ts';
 import { exists } from '../lib/missing-files.ts';
 import type { NodeConfig } from '../settings/settings.ts';
@@ -126,7 +127,7 @@ function registryRows({ privateRegistry }: Settings): Row[] {
 
 async function networkRows({ cniConfDir }: Settings, root: string): Promise<Row[]> {
   const given = await readConfig(join(root, cniConfDir)).catch(() => undefined);
-  if (given === undefined) {
+  if (given === undefined || isBuiltIn(given)) {
     const devices = ['flannel.1', 'flannel-v6.1', 'flannel-wg', 'cni0'];
     return [
       {

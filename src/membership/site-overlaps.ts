@@ -3,7 +3,7 @@
  * those networks; a running cluster keeps track of the networks that overlap its ranges.
  */
 
-import { hasOwnCni } from '../../agents/node/network/cni.ts';
+import { hasOwnCni } from '../../agents/node/network/cni-directory.ts';
 import {
   concernsRanges,
   describeOverlaps,

@@ -153,7 +153,7 @@ const TRANSLATIONS: Readonly<Record<string, Translation>> = {
     refused("a pull asks the image's own registry after its mirrors; block it in the firewall"),
   ),
   'disable-helm-controller': (value) => [setting('helmController', !trueOrFalse(value))],
-  'disable-kube-proxy': ifTrue(unused('every node routes Services with nftables')),
+  'disable-kube-proxy': ifTrue(unused('set serviceProxy: off if another proxy routes Services')),
   'disable-network-policy': (value) => [setting('networkPolicy', !trueOrFalse(value))],
   docker: () => [],
   'embedded-registry': (value) => [setting('peerImages', value)],

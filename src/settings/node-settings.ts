@@ -94,9 +94,19 @@ export async function podsWithoutAddress(
 ): Promise<string | undefined> {
   if (maxPods <= POD_ADDRESSES || ofFamily(clusterCidrs, 'IPv4') === undefined) return undefined;
   // Imported lazily: every command loads the settings, and few need this module.
-  const { hasOwnCni } = await import('../../agents/node/network/cni.ts');
+  const { hasOwnCni } = await import('../../agents/node/network/cni-directory.ts');
   if (await hasOwnCni(cniConfDir)) return undefined;
   return `--max-pods is ${maxPods}, but this node has addresses for ${POD_ADDRESSES} pods: further ones start only with hostNetwork; lower it`;
+}
+
+/** Returns a warning that names what depends on another proxy, if the Service proxy is off. */
+export function withoutServiceProxy({
+  serviceProxy,
+}: {
+  readonly serviceProxy: string;
+}): string | undefined {
+  if (serviceProxy !== 'off') return undefined;
+  return '--service-proxy is off, so cluster IPs, node ports, load balancers and Ingresses work on this node only through another proxy; run one, and give it the address of a replica, since the Service kubernetes needs it too';
 }
 
 /** Parses `key=value`. Throws an Error with the expected format, also for a label that no node may set. */

@@ -149,7 +149,7 @@ export const SETTINGS = {
   },
   cniConfDir: {
     describe:
-      'directory of CNI configurations; a configuration found there replaces the built-in pod network',
+      'directory of CNI configurations; the node writes the built-in pod network there, and another network found there replaces it',
     ...byDefault('/etc/cni/net.d'),
     read: path,
   },
@@ -179,6 +179,12 @@ export const SETTINGS = {
       'vxlan: always tunnel pod traffic between nodes; auto: route it directly to nodes on the same link',
     ...byDefault('vxlan'),
     read: oneOf('vxlan', 'auto'),
+  },
+  serviceProxy: {
+    describe:
+      'off: leave Services to another proxy, such as Cilium or kube-proxy; host ports and masquerading stay',
+    ...byDefault('on'),
+    read: oneOf('on', 'off'),
   },
   networkPolicy: {
     describe: 'enforce NetworkPolicies; set it to false if a CNI plugin enforces them',

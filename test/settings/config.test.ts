@@ -139,6 +139,7 @@ const BAD: Readonly<Record<string, readonly [readonly unknown[], RegExp]>> = {
   secretsEncryption: [['', 'ja', 1, null], /one of true, false|non-empty text/],
   warmUp: [['', 'ja', 1, null], /one of true, false|non-empty text/],
   networkPolicy: [['', 'ja', 1, null], /one of true, false|non-empty text/],
+  serviceProxy: [['false', 'none'], /on, off/],
   podNetworkEncryption: [['on', 'wireguard'], /off, preferred, required/],
   podNetworkKeyHours: [[0, '1d'], /whole number/],
   podNetwork: [['flannel', 'VXLAN', 1], /vxlan, auto|non-empty text/],

@@ -1,13 +1,12 @@
 /**
- * CNI configurations. They come from the CNI directory when an administrator put one there, else from us: `ptp` with
- * `host-local`. With ptp every packet between pods passes the node's own stack, so that service translation and
- * later policies see it without the bridge-netfilter module.
+ * CNI configurations. The built-in one is `ptp` with `host-local`. With ptp every packet between
+ * pods passes the node's own stack, so that service translation and policies see it without the
+ * bridge-netfilter module. Pure.
  */
 
-import { readdir } from 'node:fs/promises';
-import { readTextFile } from '../../../src/lib/decode-text.ts';
-import { messageOf, SkeinError } from '../../../src/lib/errors.ts';
+import { basename } from 'node:path';
 import { familyOf } from '../../../src/lib/ip.ts';
+import { isRecord } from '../../../src/lib/is-record.ts';
 
 export type CniPlugin = { readonly type: string; readonly [key: string]: unknown };
 export type CniConfig = {
@@ -18,6 +17,14 @@ export type CniConfig = {
 
 /** The version of CNI that the built-in configuration has. */
 export const BUILT_IN_VERSION = '1.0.0';
+/**
+ * Multus and Istio take the first file by name. This name sorts after those of Cilium, Calico and
+ * Flannel, and before those of Podman and CRI-O.
+ */
+export const BUILT_IN_FILE = '10-skein.conflist';
+const BUILT_IN_NAME = 'skein';
+/** The key that marks our plugin, also in the copies that Multus and Istio make. `ptp` ignores it. */
+const BUILT_IN_MARK = 'skein.io/built-in';
 const DEFAULT_ROUTES = { IPv4: '0.0.0.0/0', IPv6: '::/0' } as const;
 
 /** The built-in configuration: an IP from each podCIDR, and default routes through the node. */
@@ -28,10 +35,11 @@ export function defaultConfig(
 ): CniConfig {
   return {
     cniVersion: BUILT_IN_VERSION,
-    name: 'skein',
+    name: BUILT_IN_NAME,
     plugins: [
       {
         type: 'ptp',
+        [BUILT_IN_MARK]: true,
         mtu,
         ipMasq: false,
         ipam: {
@@ -45,56 +53,55 @@ export function defaultConfig(
   };
 }
 
+/** True for the plugin of `defaultConfig`. */
+export const isBuiltInPlugin = (plugin: CniPlugin): boolean => plugin[BUILT_IN_MARK] === true;
+
+/**
+ * True if pods get their first interface from the built-in plugin: directly, or through Multus.
+ * Multus either holds a copy of the default network in `delegates`, or names that network or its
+ * file in `clusterNetwork`.
+ */
+export function isBuiltIn({ plugins }: CniConfig): boolean {
+  return plugins.some((plugin) => {
+    const { clusterNetwork } = plugin;
+    if (typeof clusterNetwork === 'string' && clusterNetwork !== '')
+      return clusterNetwork === BUILT_IN_NAME || basename(clusterNetwork) === BUILT_IN_FILE;
+    return isBuiltInPlugin(plugin) || (delegateOf(plugin)?.plugins.some(isBuiltInPlugin) ?? false);
+  });
+}
+
+/**
+ * Returns `config` with the values of `current`, a `defaultConfig`, in each copy of the built-in
+ * plugin. Multus does not renew its copy when the node's podCIDRs or MTU change.
+ */
+export function withCurrentBuiltIn(config: CniConfig, current: CniConfig): CniConfig {
+  const plugins = config.plugins.map((plugin): CniPlugin => {
+    if (isBuiltInPlugin(plugin)) return { ...plugin, ...current.plugins[0] };
+    const delegate = delegateOf(plugin);
+    if (delegate === undefined) return plugin;
+    const further = (plugin['delegates'] as readonly unknown[]).slice(1);
+    return { ...plugin, delegates: [withCurrentBuiltIn(delegate, current), ...further] };
+  });
+  return { ...config, plugins };
+}
+
+/** The default network that a Multus plugin holds, if it is a plugin list. */
+function delegateOf({ delegates }: CniPlugin): CniConfig | undefined {
+  const first: unknown = Array.isArray(delegates) ? delegates[0] : undefined;
+  const plugins = isRecord(first) ? first['plugins'] : undefined;
+  return Array.isArray(plugins) && plugins.every(isRecord) ? (first as CniConfig) : undefined;
+}
+
 /** True if host-local assigns IPv6 addresses from `ranges`, as in the built-in configuration. */
 export function assignsIpv6({ plugins }: CniConfig): boolean {
   return plugins.some((plugin) => {
+    const delegate = delegateOf(plugin);
+    if (delegate !== undefined) return assignsIpv6(delegate);
     const { ranges } = (plugin['ipam'] ?? {}) as { readonly ranges?: unknown };
     return (
       Array.isArray(ranges) && ranges.flat().some((one) => familyOf(`${one?.subnet}`) === 'IPv6')
     );
   });
-}
-
-/**
- * The first configuration in `directory` by name that is meant for pods, if any. Throws
- * config-invalid, with the path, if it is invalid.
- */
-export async function readConfig(directory: string): Promise<CniConfig | undefined> {
-  const names = (await readdir(directory).catch(() => []))
-    // Editors' locks (`.#name`) and the side files of macOS (`._name`) would come first.
-    .filter((name) => /^[^.].*\.(conflist|conf|json)$/.test(name))
-    .sort();
-  for (const name of names) {
-    if (name.startsWith('nerdctl-')) continue;
-    const config = await readConfigFile(`${directory}/${name}`);
-    const isLoopback = config.plugins.every(({ type }) => type === 'loopback');
-    if (!isLoopback && !isOfEngine(config)) return config;
-  }
-  return undefined;
-}
-
-async function readConfigFile(path: string): Promise<CniConfig> {
-  try {
-    return parseConfig(JSON.parse(await readTextFile(path)));
-  } catch (cause) {
-    throw new SkeinError('config-invalid', `${path} is no CNI configuration: ${messageOf(cause)}`, {
-      cause,
-    });
-  }
-}
-
-/**
- * True for a network configuration of Podman, CRI-O or containerd. Like nerdctl, they install their
- * configurations into the CNI directory, with the same subnet on every machine, so pods of two
- * nodes would get the same IP. An engine's default network whose subnet was changed counts as the
- * administrator's configuration.
- */
-function isOfEngine({ name, plugins }: CniConfig): boolean {
-  const hasStockSubnet = /"10\.8[58]\.0\.0\/16"/.test(JSON.stringify(plugins));
-  return (
-    (/^(podman|crio|containerd-net)$/.test(name) && hasStockSubnet) ||
-    plugins.some(({ bridge }) => /^(cni-podman|nerdctl)\d+$/.test(String(bridge)))
-  );
 }
 
 /**
@@ -115,9 +122,4 @@ export function parseConfig(value: unknown): CniConfig {
     if (!/^[\w.-]+$/.test(plugin['type'])) throw new Error(`"${plugin['type']}" names no plugin`);
   }
   return { name, cniVersion, plugins: list as CniPlugin[] };
-}
-
-/** True if a configuration in `directory`, valid or not, replaces the built-in pod network. */
-export function hasOwnCni(directory: string): Promise<boolean> {
-  return readConfig(directory).then(Boolean, () => true);
 }

@@ -6,6 +6,7 @@
 
 import { familyOf, hostCidr } from '../../../src/lib/ip.ts';
 import type { Attachment } from './attachments.ts';
+import { isBuiltIn } from './cni.ts';
 
 /** An entry of `ip -j addr show`. */
 export type LinkState = {
@@ -40,7 +41,7 @@ type Wanted = {
 export function wantedOnHost(attachment: Attachment, link?: string): readonly Wanted[] {
   const { config, result, ips } = attachment;
   if (ips.length === 0) return []; // Not attached yet, or being released.
-  const [type] = config.plugins.map((plugin) => plugin.type);
+  const type = isBuiltIn(config) ? 'ptp' : config.plugins[0]?.type;
   const gateways = (result?.ips ?? []).flatMap(({ address, gateway }) =>
     gateway ? [{ gateway, length: address.split('/')[1] }] : [],
   );

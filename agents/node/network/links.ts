@@ -1,12 +1,13 @@
 /**
  * Applies a NetworkPlan to the kernel's links, routes, neighbours and FDB with `ip -batch` and
  * `bridge -batch`. Only the difference is written. Our routes have their own protocol number;
- * others are never touched.
+ * others are never deleted.
  */
 
 import { familyOf, hostCidr } from '../../../src/lib/ip.ts';
 import { runCommand } from '../../../src/lib/linux/command.ts';
 import type { HostLinks } from './attachment-repair.ts';
+import { FALLBACK_METRIC } from './foreign-routes.ts';
 import { addressesOn, addressLine, type LinkState } from './host-side.ts';
 import { type NetworkPlan, type RoutePlan, VXLAN_DEVICE, type VxlanPlan } from './plan.ts';
 
@@ -118,13 +119,18 @@ export async function applyNetwork(
   const neighbours = await neighbourLines(vxlan?.peers ?? []);
   const ours = await readRoutes(['proto', ROUTE_PROTOCOL]);
   const present = new Map(ours.map((route) => [route.dst, route]));
-  const wanted = new Set(routes.map(({ dst }) => dst));
+  const wanted = new Map(routes.map((route) => [route.dst, route]));
+  // A route with another metric is a second route, which `route replace` does not replace.
+  const isStale = (route: RoutePlan): boolean => {
+    const planned = wanted.get(route.dst);
+    return planned ? isFallback(planned) !== isFallback(route) : !keepUnknown;
+  };
   await batch('ip', [
     ...neighbours,
     ...routes.filter((route) => !isInPlace(route, present.get(route.dst))).map(routeLine),
-    ...(keepUnknown ? [] : ours)
-      .filter(({ dst }) => !wanted.has(dst))
-      .map(({ dst }) => `route del ${dst} proto ${ROUTE_PROTOCOL}`),
+    ...ours
+      .filter(isStale)
+      .map(({ dst, metric = 0 }) => `route del ${dst} proto ${ROUTE_PROTOCOL} metric ${metric}`),
     ...(device && !vxlan ? [`link del ${VXLAN_DEVICE}`] : []),
   ]);
 }
@@ -178,12 +184,14 @@ async function applyFdb({ peers }: VxlanPlan, keepUnknown: boolean): Promise<voi
 }
 
 /** The line for `ip -batch` that adds a route of ours. */
-export function routeLine({ dst, gateway, dev, type, prefsrc, mtu }: RoutePlan): string {
+export function routeLine({ dst, gateway, dev, type, prefsrc, mtu, metric }: RoutePlan): string {
   const onlink = gateway && dev && familyOf(dst) === 'IPv4';
   const words = [type, dst, gateway && `via ${gateway}`, dev && `dev ${dev}`, onlink && 'onlink'];
-  const options = [prefsrc && `src ${prefsrc}`, mtu && `mtu ${mtu}`];
+  const options = [prefsrc && `src ${prefsrc}`, mtu && `mtu ${mtu}`, metric && `metric ${metric}`];
   return `route replace ${[...words, ...options].filter(Boolean).join(' ')} proto ${ROUTE_PROTOCOL}`;
 }
+
+const isFallback = ({ metric }: RoutePlan): boolean => metric === FALLBACK_METRIC;
 
 const isInPlace = (wanted: RoutePlan, route: RoutePlan | undefined): boolean =>
   route !== undefined &&
@@ -191,6 +199,7 @@ const isInPlace = (wanted: RoutePlan, route: RoutePlan | undefined): boolean =>
   route.gateway === wanted.gateway &&
   route.prefsrc === wanted.prefsrc &&
   route.mtu === wanted.mtu &&
+  isFallback(route) === isFallback(wanted) &&
   (wanted.dev ? route.dev === wanted.dev : !route.dev?.startsWith(DEVICE_PREFIX));
 
 /**
@@ -206,6 +215,16 @@ async function readRoutes(filter: readonly string[]): Promise<readonly RoutePlan
   return routes
     .filter(({ table = 'main' }) => table === 'main')
     .map((route) => ({ ...route, ...route.metrics?.[0] }));
+}
+
+/** The destinations of the main table's unicast routes that are not ours. */
+export async function readForeignRoutes(): Promise<readonly string[]> {
+  type Route = RoutePlan & { readonly table?: string; readonly protocol?: string };
+  // With -N the protocol is a number, whatever names the host has for protocols.
+  const routes = await show<Route>('ip', ['-N', 'route', 'show', 'table', 'all']);
+  return routes
+    .filter(({ table, type, protocol }) => !table && !type && protocol !== ROUTE_PROTOCOL)
+    .map(({ dst }) => dst);
 }
 
 /** Runs a listing command, and returns its JSON. Rejects with command-failed. */

@@ -4,7 +4,9 @@
  */
 
 import type { PodPath } from '../../../src/contracts/pod-paths.ts';
+import { messageOf } from '../../../src/lib/errors.ts';
 import { familyOf } from '../../../src/lib/ip.ts';
+import { FolderWatch } from '../common/folder-watch.ts';
 import type { Members } from '../common/members.ts';
 import type { RuleHealth } from '../common/nftables/rule-health.ts';
 import {
@@ -15,7 +17,7 @@ import {
 } from '../common/node-agent.ts';
 import { startRulesCondition } from '../common/rules-condition.ts';
 import { startAttachmentRepair } from './attachment-repair.ts';
-import { hasOwnCni } from './cni.ts';
+import { hasOwnCni } from './cni-directory.ts';
 import { createCniRunner } from './cni-runner.ts';
 import { followDialability } from './dialability.ts';
 import { monitorLinks } from './link-monitor.ts';
@@ -102,7 +104,13 @@ export function createNetworkAgent(deps: NetworkDeps, options: NetworkOptions): 
       repairLinks();
       deps.linkLost();
     };
-    monitorLinks(context, { lost, seen: followSite(running, options) });
+    const siteSeen = followSite(running, options);
+    const seen = (line: string | undefined): void => {
+      siteSeen(line);
+      routes.routeSeen(line);
+    };
+    monitorLinks(context, { lost, seen });
+    watchCniDirectory(context, options.confDir, () => routes.requeue());
     startRulesCondition(running);
     return { routes, prober: startProber(running, options) };
   });
@@ -128,6 +136,17 @@ async function startRoutes(running: Running, options: NetworkOptions): Promise<N
     options,
   );
   return routes;
+}
+
+/** Calls `changed` when a network's file appears, changes or is removed. */
+function watchCniDirectory(context: NodeAgentContext, root: string, changed: () => void): void {
+  new FolderWatch(context, {
+    name: 'cni-directory',
+    root,
+    names: /\.(conflist|conf|json)$/,
+    onFiles: async () => changed(),
+    onError: (error) => context.log.debug({ error: messageOf(error) }, `${root} is not watched`),
+  });
 }
 
 /** Starts probing, and answering other nodes. */

@@ -56,6 +56,8 @@ export type RoutePlan = {
   readonly prefsrc?: string;
   /** Default: that of the device. */
   readonly mtu?: number;
+  /** Default: the kernel's. */
+  readonly metric?: number;
 };
 
 export type NetworkPlan = { readonly vxlan?: VxlanPlan; readonly routes: readonly RoutePlan[] };

@@ -6,7 +6,7 @@
 import type { Informer } from '../../../src/client/types.ts';
 import { serviceRangesOf } from '../../../src/contracts/cluster-addresses.ts';
 import type { PodPath } from '../../../src/contracts/pod-paths.ts';
-import { SkeinError } from '../../../src/lib/errors.ts';
+import { messageOf, SkeinError } from '../../../src/lib/errors.ts';
 import { familyOf, type IpFamily, ofFamily } from '../../../src/lib/ip.ts';
 import { Pacer } from '../../../src/lib/pacer.ts';
 import type { Node } from '../../../src/resources/generated/kinds.ts';
@@ -16,13 +16,16 @@ import { isUndialable } from '../../common/undialable.ts';
 import { type Members, restAfterNodesMs } from '../common/members.ts';
 import type { NodeAgentContext } from '../common/node-agent.ts';
 import { type SyncQueue, syncQueue } from '../common/sync-queue.ts';
-import { type CniConfig, defaultConfig, readConfig } from './cni.ts';
+import { type CniConfig, defaultConfig, isBuiltIn, withCurrentBuiltIn } from './cni.ts';
+import { hasOwnCni, readConfig, withdrawBuiltInFile, writeBuiltInFile } from './cni-directory.ts';
 import {
   type Encryption,
+  type EncryptionMode,
   KEYS_ANNOTATION,
   type NetworkView,
   ROTATE_ANNOTATION,
 } from './encryption.ts';
+import { FALLBACK_METRIC, isWithinPodRanges, routedByOthers } from './foreign-routes.ts';
 import { LOSS_BATCH_MS } from './link-monitor.ts';
 import {
   applyNetwork,
@@ -30,6 +33,7 @@ import {
   findUplink,
   linkCidrsOf,
   ROUTE_PROTOCOL,
+  readForeignRoutes,
   readInterfaces,
 } from './links.ts';
 import {
@@ -64,7 +68,8 @@ export type RoutesOptions = {
   readonly clusterCidrs: readonly string[];
   readonly serviceCidrs: readonly string[];
   readonly mode: PodNetworkMode;
-  /** Administrator's CNI configurations. Default /etc/cni/net.d. */
+  readonly encryption: EncryptionMode;
+  /** The CNI directory: the built-in network's file, and those of other programs. */
   readonly confDir: string;
   readonly stateDir: string;
 };
@@ -74,6 +79,8 @@ export type RoutesDeps = NodeAgentContext & {
   /** Undefined if this node has not needed WireGuard so far. */
   readonly encryption: Encryption | undefined;
   readonly loadEncryption: () => Promise<Encryption>;
+  /** Records a Warning event of this Node. */
+  readonly warn: (reason: string, message: string) => void;
 };
 
 /** Reconciles until the agent ends. */
@@ -92,6 +99,10 @@ export class NodeRoutes {
   #mtu: number | undefined;
   /** The Service ranges that have routes. */
   #serviceCidrs: readonly string[] = [];
+  /** True if the last reconcile found a user's own network. */
+  #hasOwnCni = false;
+  /** The reasons of the warnings that this start has recorded. */
+  readonly #warned = new Set<string>();
 
   constructor(agent: RoutesDeps, options: RoutesOptions) {
     this.#agent = agent;
@@ -130,6 +141,13 @@ export class NodeRoutes {
     if (line === undefined || OURS_LOST.test(line)) this.#queue.request(LOSS_BATCH_MS);
   }
 
+  /** Reconciles soon if this line of `ip monitor` is about a route of a user's own network. */
+  routeSeen(line: string | undefined): void {
+    if (!this.#hasOwnCni || line === undefined || line.includes(`proto ${ROUTE_PROTOCOL}`)) return;
+    const [dst = ''] = line.replace(/^Deleted /, '').split(' ');
+    if (isWithinPodRanges(dst, this.#podRanges())) this.#queue.request(LOSS_BATCH_MS);
+  }
+
   /** The path to each other node. Sends nothing. */
   async paths(): Promise<readonly PodPath[]> {
     const view = await this.#observe(this.#self());
@@ -139,7 +157,8 @@ export class NodeRoutes {
   /** The current configuration. Rejects with network-failed, retryable, while there is none. */
   async cniConfig(): Promise<CniConfig> {
     const given = await readConfig(this.#options.confDir);
-    if (given && !this.#encryption) return given;
+    const own = given && !isBuiltIn(given) ? given : undefined;
+    if (own && !this.#encryption) return own;
     const self = this.#self();
     if (self.podCidrs.length === 0) {
       const text = `node ${self.name} has no pod subnet yet`;
@@ -150,20 +169,74 @@ export class NodeRoutes {
       const text = `the tunnel leaves pods an MTU of ${mtu}, and IPv6 needs ${IPV6_MTU_MIN}: raise the MTU of the node's link`;
       throw new SkeinError('network-failed', text);
     }
-    return given ?? defaultConfig(self.podCidrs, mtu, this.#options.stateDir);
+    if (own) return own;
+    // Multus may read the file during ADD, so the file must be current first.
+    const current = await this.#publishBuiltIn(self, mtu);
+    return withCurrentBuiltIn(given ?? current, current);
+  }
+
+  /** Writes the built-in configuration to its file, and returns it. Pods do not need the file. */
+  async #publishBuiltIn({ podCidrs }: NodeNetwork, mtu: number): Promise<CniConfig> {
+    const { confDir, stateDir } = this.#options;
+    const current = defaultConfig(podCidrs, mtu, stateDir);
+    await writeBuiltInFile(confDir, current).catch((error: unknown) => this.#fileFailed(error));
+    return current;
+  }
+
+  #fileFailed(error: unknown): void {
+    this.#warnOnce(
+      'CNIConfigNotWritten',
+      `the built-in pod network's file in ${this.#options.confDir}, which Multus and Istio need, cannot be updated (${messageOf(error)}); correct that, or set --cni-conf-dir to a writable directory`,
+    );
+  }
+
+  #warnOnce(reason: string, message: string): void {
+    if (this.#warned.has(reason)) return;
+    this.#warned.add(reason);
+    this.#agent.log.warn({}, message);
+    this.#agent.warn(reason, message);
+  }
+
+  /**
+   * Returns `view` without the nodes that a user's own network has routes to. With encryption on,
+   * the user has asked for our tunnels, so all nodes stay.
+   */
+  async #withoutRoutedNodes(view: NetworkView): Promise<NetworkView> {
+    const others = view.nodes.filter(({ name }) => name !== this.#nodeName);
+    const routed = routedByOthers(others, await readForeignRoutes(), view.podRanges);
+    const { encryption, confDir } = this.#options;
+    if (encryption === 'off')
+      return { ...view, nodes: view.nodes.filter(({ name }) => !routed.has(name)) };
+    if (routed.size > 0) {
+      this.#warnOnce(
+        'PodRoutesOverridden',
+        `--pod-network-encryption is ${encryption}, so WireGuard's routes override those of the network in ${confDir}; set it to off to leave pod traffic to that network`,
+      );
+    }
+    return view;
   }
 
   async #reconcile(): Promise<void> {
     await enableForwarding(this.#families);
+    const { confDir } = this.#options;
+    const isOwn = await hasOwnCni(confDir);
+    this.#hasOwnCni = isOwn;
+    // An invalid file may be one that Multus is writing, and Multus needs our file.
+    if (isOwn && (await readConfig(confDir).catch(() => undefined)))
+      await withdrawBuiltInFile(confDir).catch((error: unknown) => this.#fileFailed(error));
     const self = this.#self();
     if (self.podCidrs.length === 0) return;
-    const view = await this.#observe(self);
+    const whole = await this.#observe(self);
+    const view = isOwn ? await this.#withoutRoutedNodes(whole) : whole;
     if (!this.#encryption && view.undialable.size > 0) {
       this.#adopt(await this.#agent.loadEncryption());
     }
-    await this.#prepareForPods(view);
+    const mtu = await this.#prepareForPods(view);
+    if (!isOwn) await this.#publishBuiltIn(self, mtu);
     const { interfaces, synced } = view;
-    const plan = this.#plan(view);
+    const usual = this.#plan(view);
+    const routes = usual.routes.map((route) => ({ ...route, metric: FALLBACK_METRIC }));
+    const plan = isOwn ? { ...usual, routes } : usual;
     try {
       if (this.#encryption) await this.#encryption.apply(view, plan);
       // Keep the previous process's routes until the informer has synced.

@@ -4,7 +4,7 @@ import { serviceRangesOf } from '../../../src/contracts/cluster-addresses.ts';
 import { currentPodCidrs, POD_RANGE_KIND } from '../../common/pod-ranges.ts';
 import type { Members } from '../common/members.ts';
 import type { NodeAgentContext } from '../common/node-agent.ts';
-import { hasOwnCni } from './cni.ts';
+import { hasOwnCni } from './cni-directory.ts';
 
 export interface Site {
   /** `cause; remedy` for each range that is overlapped. */

@@ -59,6 +59,8 @@ export type DesiredDeps = {
   readonly localAddresses: () => ReadonlySet<string>;
   readonly tables: Pick<ProxyTables, 'families' | 'stage' | 'stageCluster'>;
   readonly report: ReportFinding;
+  /** False: only host ports get rules. */
+  readonly routesServices: boolean;
 };
 
 type HostPorts = {
@@ -139,7 +141,8 @@ export class DesiredRules {
 
   /** Calls `changed` whenever a Service becomes dirty. Returns an unsubscribe function. */
   subscribe(changed: () => void): () => void {
-    const { client } = this.#deps;
+    const { client, routesServices } = this.#deps;
+    if (!routesServices) return () => {};
     const services = client.informer('Service');
     const slices = client.informer('EndpointSlice');
     slices.addIndex(INDEX, servicesOfSlice);

@@ -46,6 +46,10 @@ export type ProxyDeps = NodeAgentDeps & {
 };
 
 export type ProxyOptions = ClusterRanges & {
+  /**
+   * False leaves Services to another proxy; host ports and masquerading stay. Default true.
+   */
+  readonly routesServices?: boolean;
   /** The table is read back and repaired this often. Default 30 s. */
   readonly verifyMs?: number;
   /** Longest wait before a refused transaction is tried again. Default 30 s, beginning with 1 s. */
@@ -163,7 +167,8 @@ class ServiceProxy {
       const others = { legacy: kernel.legacy?.(family), firewalls: kernel.firewalls };
       return forwardAdmission({ nftables, ...others, log, report }, family);
     });
-    const tables = new ProxyTables({ ...deps, nftables }, options);
+    const { routesServices = true } = options;
+    const tables = new ProxyTables({ ...deps, nftables }, options, routesServices);
     const report: ReportFinding = (...finding) => this.#report(...finding);
     const cluster = () => members.addresses();
     const outOfReach = () => this.#outOfReach;
@@ -185,6 +190,7 @@ class ServiceProxy {
         localAddresses,
         tables,
         report,
+        routesServices,
       },
       nodeName,
     );
@@ -338,7 +344,11 @@ class ServiceProxy {
     });
     const routes = await runYielding(this.#desired.takeUdpRoutes(options, force), clock);
     if (routes === undefined) return;
-    const deleted = await kernel.flows.deleteStaleUdp((flow) => routes.isStale(flow));
+    // Another proxy's flows look like those of a deleted Service.
+    const isShared = this.#options.routesServices === false;
+    const deleted = await kernel.flows.deleteStaleUdp(
+      (flow) => routes.isStale(flow) && (!isShared || routes.concerns(flow)),
+    );
     if (deleted > 0) log.info({ flows: deleted }, 'deleted stale UDP conntrack entries');
   }
 

@@ -24,12 +24,14 @@ export class ProxyTables {
   readonly families: readonly IpFamily[];
   readonly #deps: TableSyncerDeps;
   readonly #ranges: ClusterRanges;
+  readonly #routesServices: boolean;
   readonly #tables = new Map<IpFamily, Table>();
 
-  constructor(deps: TableSyncerDeps, ranges: ClusterRanges) {
+  constructor(deps: TableSyncerDeps, ranges: ClusterRanges, routesServices = true) {
     const { clusterCidrs } = ranges;
     this.#deps = deps;
     this.#ranges = ranges;
+    this.#routesServices = routesServices;
     this.families = clusterCidrs.map(familyOf);
     for (const cidr of clusterCidrs) {
       this.#tables.set(familyOf(cidr), {
@@ -50,7 +52,9 @@ export class ProxyTables {
     podCidrs: readonly string[],
     nodeName: string,
   ): SharedRanges {
-    const serviceCidrs = [...new Set([...this.#ranges.serviceCidrs, ...serviceRangesOf(cluster)])];
+    const all = [...new Set([...this.#ranges.serviceCidrs, ...serviceRangesOf(cluster)])];
+    // Without ranges no cluster IP is refused: another proxy may translate it after our hooks.
+    const serviceCidrs = this.#routesServices ? all : [];
     const shared = sharedRangesOf(cluster, serviceCidrs);
     for (const [family, ofFamily] of Map.groupBy(podCidrs, familyOf)) {
       this.stage(family, 'base', baseFragment(ofFamily, serviceCidrs, shared.has(family)));

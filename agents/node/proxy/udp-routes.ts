@@ -93,6 +93,11 @@ export class UdpRoutes {
     );
   }
 
+  /** True if a current rule matches `flow`, or a recently changed rule had its target. */
+  concerns({ to, replyFrom }: Flow): boolean {
+    return this.#routeOf(to) !== undefined || this.#options.former.has(endText(replyFrom));
+  }
+
   #isOutside(ip: string): boolean {
     return !this.#options.localAddresses.has(ip) && !contains(this.#options.clusterCidrs, ip);
   }

@@ -3,7 +3,7 @@
  * the node logs at its start.
  */
 
-import { podsWithoutAddress } from '../../settings/node-settings.ts';
+import { podsWithoutAddress, withoutServiceProxy } from '../../settings/node-settings.ts';
 import { reserveProblems } from '../../settings/reserve-problems.ts';
 import type { NodeConfig, SettingKey } from '../../settings/settings.ts';
 import { dormantSettings, unusedSettings } from '../../settings/worker-settings.ts';
@@ -27,6 +27,7 @@ export async function checkSettings(
 ): Promise<Finding[]> {
   const problems = [
     await podsWithoutAddress(config, clusterCidrs),
+    withoutServiceProxy(config),
     ...reserveProblems(config),
     isWorker ? await unusedSettings(config, given) : undefined,
   ];

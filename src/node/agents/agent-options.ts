@@ -38,6 +38,7 @@ export function agentOptions(
       clusterCidrs,
       serviceCidrs,
     },
+    proxy: { routesServices: config.serviceProxy === 'on', clusterCidrs, serviceCidrs },
     policy: { networkPolicy: config.networkPolicy, clusterCidrs, serviceCidrs },
     announcer: {
       enabled: config.loadBalancer === 'on',

@@ -5,7 +5,7 @@ import type { Client } from '../../client/types.ts';
 import type { NodeParts } from '../../extension/feature.ts';
 import { serveContainerStreams } from '../../mesh/container-server.ts';
 import { cidrsOf } from '../../settings/cluster-cidrs.ts';
-import { podsWithoutAddress } from '../../settings/node-settings.ts';
+import { podsWithoutAddress, withoutServiceProxy } from '../../settings/node-settings.ts';
 import { reserveProblems } from '../../settings/reserve-problems.ts';
 import type { CommonCore, NodeContext } from '../context.ts';
 import { announceStop } from './announce-stop.ts';
@@ -28,8 +28,9 @@ export async function startAgents(
 ): Promise<void> {
   await begin('network');
   const shortage = await podsWithoutAddress(config, cidrsOf(core.cluster).clusterCidrs);
-  if (shortage !== undefined) shared.log.warn({}, shortage);
-  for (const problem of reserveProblems(config)) shared.log.warn({}, problem);
+  for (const problem of [shortage, withoutServiceProxy(config), ...reserveProblems(config)]) {
+    if (problem !== undefined) shared.log.warn({}, problem);
+  }
   const early = features.flatMap(({ agentsBeforePods = [] }) => agentsBeforePods);
   const all = [
     ...agents.toSpliced(agents.indexOf(pods), 0, ...early),

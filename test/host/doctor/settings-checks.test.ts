@@ -23,6 +23,12 @@ t.test('doctor: more pods than the built-in network has IPv4 addresses for', asy
   t.strictSame(await check({ maxPods: 500, cniConfDir: `${folder}/cni` }), []);
 });
 
+t.test('doctor: what depends on another Service proxy', async (t) => {
+  t.match(await check({ serviceProxy: 'off' }), [
+    { level: 'warning', detail: /^--service-proxy is off, .* Ingresses/, remedy: /^run one/ },
+  ]);
+});
+
 t.test("doctor: a replica's settings on a worker", async (t) => {
   const flags = { serviceNodePortRange: '80-90' };
   t.strictSame(await check({ ...flags, votersMax: 3 }), []);

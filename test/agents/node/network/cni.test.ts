@@ -1,11 +1,7 @@
 import { chmod, mkdir, readFile, writeFile } from 'node:fs/promises';
 import t, { type Test } from 'tap';
-import {
-  type CniConfig,
-  defaultConfig,
-  parseConfig,
-  readConfig,
-} from '../../../../agents/node/network/cni.ts';
+import { type CniConfig, defaultConfig, parseConfig } from '../../../../agents/node/network/cni.ts';
+import { readConfig } from '../../../../agents/node/network/cni-directory.ts';
 import { createCniRunner } from '../../../../agents/node/network/cni-runner.ts';
 import { testdir } from '../../../support/testdir.ts';
 

@@ -116,12 +116,13 @@ function startUpkeep(): Promise<void> {
     const addresses = () => ({ nodes: [], ranges: [] });
     const members = { addresses, links: () => [], followLinks: () => () => {} };
     const loadEncryption = () => Promise.reject(new Error('no node is behind NAT'));
-    const deps = { ...agent, members, encryption: undefined, loadEncryption };
+    const deps = { ...agent, members, encryption: undefined, loadEncryption, warn() {} };
     const routes = new NodeRoutes(deps, {
       ...ranges,
       nodeAddresses: [],
       mode: 'vxlan',
-      confDir: '',
+      encryption: 'off',
+      confDir: `${stateDir}/net.d`,
       stateDir,
     });
     monitorLinks(agent, {

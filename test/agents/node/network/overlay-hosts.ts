@@ -108,7 +108,7 @@ export class OverlayHosts {
       clusterCidrs: this.#families.map((family) => CLUSTER_CIDRS[family]),
       serviceCidrs: this.#families.map((family) => SERVICE_CIDRS[family]),
       mode: 'vxlan',
-      confDir: '',
+      confDir: `${this.stateDir(name)}/net.d`,
       stateDir: this.stateDir(name),
       ...more,
     };

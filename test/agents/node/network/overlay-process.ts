@@ -17,7 +17,7 @@ import { FakeInformers } from '../../../support/fake-informers.ts';
 import { podRange } from '../../../support/pod-range.ts';
 import { processAgentDeps, restartsOf, startBystander } from '../common/agent-deps.ts';
 
-export type ProcessOptions = RoutesOptions & {
+export type ProcessOptions = Omit<RoutesOptions, 'encryption'> & {
   readonly nodeName: string;
   /** Default off. */
   readonly encryption?: NetworkOptions['encryption'];

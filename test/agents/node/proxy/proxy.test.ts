@@ -630,3 +630,31 @@ t.test('proxy: an error in a sync is logged, though a retry may succeed', async 
   await pass(5);
   t.match(errors.args(), [[{ error: { message: 'on purpose' } }, 'syncing service rules failed']]);
 });
+
+t.test('proxy: turned off, it removes the rules of Services and keeps host ports', async (t) => {
+  const { deps, informers, nftables, flows, proxy, elements } = world(t);
+  informers.put('Service', service('web', '10.96.0.10'));
+  informers.put('EndpointSlice', slice('web', ['10.244.1.2']));
+  await proxy.start();
+  const table = async () => JSON.stringify(await nftables.list('table ip skein'));
+  t.ok((await elements())?.includes(WEB));
+  t.match(await table(), /refuse_forward/);
+  await proxy.stop();
+  flows.track({ ip: '10.96.0.53', port: 53 }, { ip: '10.244.1.3', port: 53 });
+  const off = testProxy(
+    agentDeps(t, { client: informers.client, clock: deps.clock }, 'node1'),
+    { kernel: { nftables, flows } },
+    { clusterCidrs: ['10.244.0.0/16'], serviceCidrs: ['10.96.0.0/16'], routesServices: false },
+  );
+  t.teardown(() => off.stop());
+  await off.start();
+  informers.put('Service', service('later', '10.96.0.11'));
+  const port = { protocol: 'UDP', hostPort: 8080, containerPort: 80 } as const;
+  await off.setHostPorts(POD, ['10.244.1.9'], [port]);
+  t.strictSame((await elements())?.sort(), [
+    'hairpin 10.244.1.9 . 10.244.1.9',
+    'host_ports_any udp . 8080',
+  ]);
+  t.notMatch(await table(), /refuse_forward/, "another proxy's cluster IPs are not refused");
+  t.equal(flows.tracked.length, 1, "and that proxy's flows stay");
+});
