@@ -9,6 +9,7 @@ import { isDeepStrictEqual } from 'node:util';
 import { withdrawBuiltInFile } from '../../agents/node/network/cni-directory.ts';
 import { readInterfaces } from '../../agents/node/network/links.ts';
 import { pendingSysctls, restoreSysctls, type Sysctls } from '../../agents/node/network/sysctls.ts';
+import { pendingCloseWait } from '../../agents/node/proxy/kernel.ts';
 import { dataPaths } from '../data-directory/data-dir.ts';
 import { familyOf } from '../lib/ip.ts';
 import { writePrivateFile } from '../lib/private-file.ts';
@@ -59,7 +60,7 @@ export async function recordHostChanges(config: NodeConfig, cluster: CidrSetting
   const networkManager = hasNetworkManager() ? NETWORK_MANAGER_DROP_IN : undefined;
   const changes: HostChanges = {
     settings: { dockerSocket, cgroupRoot, cniBinDirs, cniConfDir, kubeletDir },
-    sysctls: { ...pending, ...known.sysctls },
+    sysctls: { ...pending, ...(await pendingCloseWait()), ...known.sysctls },
     directories: known.directories ?? SHARED_DIRECTORIES.filter((path) => !existsSync(path)),
     ...(networkManager && { networkManager }),
   };

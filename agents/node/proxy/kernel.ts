@@ -1,7 +1,7 @@
 /** This machine's kernel, as the proxy uses it. */
 
 import { existsSync } from 'node:fs';
-import { writeFile } from 'node:fs/promises';
+import { readFile, writeFile } from 'node:fs/promises';
 import { networkInterfaces, release } from 'node:os';
 import type { Clock } from '../../../src/lib/clock.ts';
 import { joinHostPort } from '../../../src/lib/ip.ts';
@@ -17,6 +17,9 @@ import { legacyFirewall } from './legacy-firewall.ts';
 import type { ApiGuard, ProxyKernel } from './ports.ts';
 
 const ROUTE_LOCALNET = '/proc/sys/net/ipv4/conf/all/route_localnet';
+const CLOSE_WAIT = '/proc/sys/net/netfilter/nf_conntrack_tcp_timeout_close_wait';
+/** As in kube-proxy. */
+const CLOSE_WAIT_SECONDS = 3600;
 /** The table goes first, so that the clients that are reset reach another replica. */
 const GUARD_SCRIPT = `while read -r -t 4 _; do :; done
 nft delete table $1
@@ -39,6 +42,7 @@ export function openProxyKernel({
     localAddresses,
     hasSctp: kernelHasSctp,
     routeLocalhost: () => routeLocalhost(true),
+    keepHalfClosed,
     resetConnections: (isStale) => resetConnections(isStale, clock),
     guardApi,
   };
@@ -68,6 +72,21 @@ function guardApi({ ip, port }: FlowEnd): ApiGuard {
  */
 export async function routeLocalhost(allowed: boolean): Promise<void> {
   await writeFile(ROUTE_LOCALNET, allowed ? '1' : '0');
+}
+
+/** The sysctl that `keepHalfClosed` would raise, with its value; empty if it is high enough. */
+export async function pendingCloseWait(): Promise<Record<string, string>> {
+  const seconds = (await readFile(CLOSE_WAIT, 'utf8').catch(() => '')).trim();
+  return seconds !== '' && Number(seconds) < CLOSE_WAIT_SECONDS ? { [CLOSE_WAIT]: seconds } : {};
+}
+
+/**
+ * By default conntrack forgets a half-closed connection after 60 idle seconds. A reply that takes
+ * longer would then miss its NAT, and the client would never get it.
+ */
+async function keepHalfClosed(): Promise<void> {
+  if (CLOSE_WAIT in (await pendingCloseWait()))
+    await writeFile(CLOSE_WAIT, `${CLOSE_WAIT_SECONDS}`);
 }
 
 /**

@@ -16,6 +16,8 @@ export type ProxyKernel = {
   readonly hasSctp: () => boolean;
   /** Enables route_localnet for host ports; called once the rules are in place. */
   readonly routeLocalhost: () => Promise<void>;
+  /** Raises conntrack's timeout for half-closed connections. Rejects if /proc/sys is read-only. */
+  readonly keepHalfClosed: () => Promise<void>;
   /** Makes the clients of stale TCP flows connect anew. Resolves with the number of connections. */
   readonly resetConnections: (isStale: (flow: Flow) => boolean) => Promise<number>;
   /** Starts the guard of this node's API, which listens at `own`. Throws if it cannot be started. */

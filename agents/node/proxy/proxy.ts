@@ -299,7 +299,8 @@ class ServiceProxy {
    */
   async #check(): Promise<ReconcileResult> {
     // The first check follows the first sync, which has rebuilt the tables.
-    if (this.#hasChecked) {
+    const isFirst = !this.#hasChecked;
+    if (!isFirst) {
       this.#desired.requeueUnknownPods();
       this.#isVerifyDue = true;
       await this.rules.sync();
@@ -307,6 +308,11 @@ class ServiceProxy {
     this.#hasChecked = true;
     this.#api.verify();
     await this.#openLocalhost();
+    // After the first sync, whose rules have loaded conntrack.
+    await this.#deps.kernel.keepHalfClosed().catch((error: unknown) => {
+      const text = 'half-closed connections through NAT may end after 60 idle seconds';
+      if (isFirst) this.#deps.log.warn({ error: messageOf(error) }, text);
+    });
     for (const admission of this.#admissions) await admission.check(this.#podCidrs);
     const { verifyMs = 30_000 } = this.#options;
     const isRefused = this.forwardingRefusal() !== undefined;

@@ -288,3 +288,10 @@ t.test(
     t.strictSame([...heard.outside].sort(), ['one', 'two']);
   },
 );
+
+t.test('proxy: conntrack keeps a half-closed connection for an hour', async (t) => {
+  const { hosts } = await cluster();
+  t.teardown(() => hosts.end());
+  const name = 'net.netfilter.nf_conntrack_tcp_timeout_close_wait';
+  t.equal(await hosts.namespaces.run('a', ['sysctl', '-n', name]), '3600\n');
+});

@@ -56,6 +56,7 @@ export function proxyPorts(around: Surroundings, { clusterCidrs, serviceCidrs }:
     localAddresses: () => new Set(),
     hasSctp: () => true,
     routeLocalhost: async () => {},
+    keepHalfClosed: async () => {},
     resetConnections: async () => 0,
     guardApi: () => ({ beat() {}, dismiss() {}, ended: new Promise(() => {}) }),
     ...around.kernel,
