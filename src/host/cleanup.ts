@@ -85,6 +85,12 @@ export async function cleanUpHost(
     const image = await runtime.image(SANDBOX_IMAGE, deadline());
     if (image) await createDockerImages(dockerSocket).remove(image.id, deadline());
   });
+  await attempt("the pods' volumes in the kubelet directory", async () => {
+    const { ViewFiles } = await import('../../agents/node/pods/volumes/kubelet-view/view-files.ts');
+    const { systemMounter: mounter } = await import('../../agents/node/pods/volumes/mounter.ts');
+    const places = { kubeletDir: kubeletDirOf(config), root: dataPaths(dataDir).pods };
+    await new ViewFiles({ ...places, mounter, log }).hideAll();
+  });
   await attempt('the CSI volumes and the sockets of plugins', async () => {
     const { cleanUpKubeletDir } = await import('../../agents/node/pods/volumes/csi/kubelet-dir.ts');
     await cleanUpKubeletDir({

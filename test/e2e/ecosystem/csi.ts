@@ -102,6 +102,8 @@ export async function csiSuite(t: Test, cluster: TestCluster): Promise<void> {
         '/var/lib/skein/pods/csi',
         '-mindepth',
         '1',
+        // The driver's pod mounts the directory, so the other pods have folders there.
+        ...['(', '-path', '*/kubernetes.io~csi*', '-o', '-path', '/var/lib/skein/*', ')'],
       ]);
       return left === '' && !(await pods.core.readNode({ name })).status?.volumesInUse;
     });

@@ -34,9 +34,10 @@ export interface Mounter {
   ): Promise<void>;
   /**
    * Bind-mounts `source` at the existing `path`. `source` is not canonicalized, so a /proc/<pid>/fd
-   * path mounts the open file even after a rename.
+   * path mounts the open file even after a rename. With `isPrivate`, mounts and unmounts below
+   * either path do not propagate to the other.
    */
-  bind(source: string, path: string): Promise<void>;
+  bind(source: string, path: string, options?: { readonly isPrivate: boolean }): Promise<void>;
   /** Mounts a share at an existing directory; nothing happens if something is mounted there already. */
   mountNfs(path: string, share: NfsShare, signal: AbortSignal): Promise<void>;
   /** Unmounts everything at and below `path`. */
@@ -81,9 +82,10 @@ export const systemMounter: Mounter = {
     await runCommand('mount', args, { deadlineMs: MOUNT_DEADLINE_MS });
   },
 
-  async bind(source, path) {
+  async bind(source, path, options) {
+    const propagation = options?.isPrivate ? ['--make-private'] : [];
     // mount(8) would resolve the descriptor to a path, which may lead elsewhere by the time it is used.
-    const args = ['--no-canonicalize', '--bind', source, path];
+    const args = ['--no-canonicalize', '--bind', ...propagation, source, path];
     await runCommand('mount', args, { deadlineMs: MOUNT_DEADLINE_MS });
   },
 

@@ -24,6 +24,8 @@ import type { CsiHost } from './csi/types.ts';
 import { MODE_IN_MEMORY, setUpEmptyDir } from './empty-dir.ts';
 import { UserFiles } from './file-work.ts';
 import { setUpGitRepo } from './git-repo.ts';
+import { KubeletView } from './kubelet-view/kubelet-view.ts';
+import { placeOf, type ViewEntry } from './kubelet-view/layout.ts';
 import { type Mounter, namesIn } from './mounter.ts';
 import { nestedMountPoints } from './nested-mounts.ts';
 import { type MountedVolume, mountedAt, type Outcome, setUpFailed } from './outcome.ts';
@@ -44,6 +46,8 @@ export type VolumesDeps = {
   readonly replicated?: ReplicatedHost | undefined;
   /** Default none: image volumes are refused. */
   readonly imageVolumes?: ImageVolumes | undefined;
+  /** Default none: no other pod can find a pod's volumes. */
+  readonly kubeletDir?: string | undefined;
   readonly mounter: Mounter;
   readonly objects: ObjectSource & ClaimSource & TrustSource;
   readonly tokens: TokenManager;
@@ -61,6 +65,7 @@ export class VolumeManager {
   readonly #persistent: PersistentVolumes;
   readonly #replicated: ReplicatedVolumes | undefined;
   readonly #holders: Holders;
+  readonly #view: KubeletView | undefined;
   /** Mounted volumes by pod uid and name. */
   readonly #mounted = new Map<string, Map<string, MountedVolume>>();
   /** Serializes work on each volume: a ConfigMap may change faster than its files are written. */
@@ -78,7 +83,8 @@ export class VolumeManager {
       join(root, 'mounts', 'sub-paths'),
     );
     this.#holders = new Holders(join(root, 'holders'));
-    const { csi, tokens, log } = deps;
+    const { csi, tokens, log, kubeletDir, mounter } = deps;
+    this.#view = kubeletDir ? new KubeletView({ kubeletDir, root, mounter, log }) : undefined;
     this.csi = csi && new CsiVolumes({ ...csi, tokens, log, root, files: this.#files });
     this.#replicated =
       deps.replicated && new ReplicatedVolumes(deps.replicated, this.#files, this.#memory());
@@ -93,6 +99,7 @@ export class VolumeManager {
     await mkdir(this.#memory(), { recursive: true, mode: 0o755 });
     await this.#deps.mounter.mountTmpfs(this.#memory(), { mode: 0o755 });
     await this.csi?.init();
+    await this.#view?.init();
   }
 
   /** Sets up every volume that a container of the pod uses. Idempotent. */
@@ -104,6 +111,7 @@ export class VolumeManager {
         return outcome;
       }),
     );
+    if (!signal.aborted) await this.#view?.add(fields.pod, this.#viewEntries(fields.pod));
     const messages = outcomes.flatMap((out) => (out.kind === 'failed' ? [out.message] : []));
     const isReady = outcomes.every(({ kind }) => kind === 'mounted');
     return isReady ? { kind: 'ready' } : { kind: 'failed', messages };
@@ -113,6 +121,7 @@ export class VolumeManager {
   async forget(pod: Pod, volume: string): Promise<void> {
     const { uid: podUid = '' } = pod.metadata;
     this.#mounted.get(podUid)?.delete(volume);
+    await this.#view?.forget(podUid, volume);
     for (const { spec } of containersOf(pod)) {
       for (const [index, { name }] of (spec.volumeMounts ?? []).entries()) {
         if (name === volume) await this.#subPaths.unbind({ podUid, container: spec.name, index });
@@ -138,6 +147,7 @@ export class VolumeManager {
       if (!hasPayload(volume) || this.mountedVolume(uid, volume.name)?.immutable) continue;
       await this.#setUpLocked(fields, volume, signal);
     }
+    await this.#view?.show(uid);
   }
 
   /** True if the pod has files that change with time or with other objects. */
@@ -224,6 +234,7 @@ export class VolumeManager {
     this.#deps.tokens.forget(podUid);
     this.#certificates?.forget(podUid);
     this.#mounted.delete(podUid);
+    await this.#view?.remove(podUid);
     await this.#subPaths.release(podUid);
     this.csi?.loaded?.release(podUid);
     await this.#persistent.release(podUid);
@@ -239,6 +250,7 @@ export class VolumeManager {
     const all = [
       this.#subPaths.uids(),
       this.#holders.uids(),
+      this.#view?.uids() ?? [],
       namesIn(this.#memory()),
       this.#deps.imageVolumes?.uids() ?? [],
     ];
@@ -343,6 +355,14 @@ export class VolumeManager {
     const policy = hasChanged ? 'Always' : 'OnRootMismatch';
     await setVolumeOwnership(path, { gid, readOnly: true, policy, signal });
     return undefined;
+  }
+
+  #viewEntries(pod: Pod): ViewEntry[] {
+    return usedVolumes(pod).flatMap((volume) => {
+      const source = this.mountedVolume(pod.metadata.uid ?? '', volume.name)?.path;
+      const place = placeOf(pod, volume, this.#deps.objects);
+      return source && place ? [{ ...place, volume: volume.name, source }] : [];
+    });
   }
 
   #isUsedByOthers(podUid: string, persistentVolume: string | undefined): boolean {

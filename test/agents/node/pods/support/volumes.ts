@@ -106,13 +106,17 @@ export async function nodeVolumes(
   objects = new Objects(),
   mounter: Mounter = memoryMounter,
   before?: string,
+  kubeletDir?: string,
 ): Promise<{ volumes: VolumeManager; objects: Objects; home: string }> {
   const tokens = new TokenManager(
     { create: () => Promise.reject(new Error('none')) },
     new VirtualClock(),
   );
   const home = before ?? (await directory());
-  const volumes = new VolumeManager({ mounter, objects, tokens, log: silentLogger }, home);
+  const volumes = new VolumeManager(
+    { mounter, objects, tokens, kubeletDir, log: silentLogger },
+    home,
+  );
   await volumes.init();
   return { volumes, objects, home };
 }
