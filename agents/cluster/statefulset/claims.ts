@@ -1,14 +1,14 @@
 /**
- * PersistentVolumeClaims of a StatefulSet's pods: created before the pod, and deleted by
- * persistentVolumeClaimRetentionPolicy.
+ * PersistentVolumeClaims of a StatefulSet's pods: created before the pod, and given the owners that
+ * persistentVolumeClaimRetentionPolicy asks for.
  */
 
 import type { Client } from '../../../src/client/types.ts';
 import type { PersistentVolumeClaim, Pod, StatefulSet } from '../../common/kinds.ts';
-import { createUnlessPresent, deleteIfPresent } from '../../common/writes.ts';
-import { claimsOf, ordinalOf } from './identity.ts';
-
-type Owners = PersistentVolumeClaim['metadata']['ownerReferences'];
+import { createUnlessPresent, ifFound, sameStatus } from '../../common/writes.ts';
+import type { ControllerContext } from '../common/controller.ts';
+import { claimsOf, isSurplus, ordinalOf, ownerOf } from './identity.ts';
+import { decideIdleOwners, decideOwners } from './retention.ts';
 
 /**
  * Creates the missing claims of the pod with this ordinal. They are kept when the pod is replaced.
@@ -22,43 +22,56 @@ export async function makeClaims(client: Client, set: StatefulSet, ordinal: numb
 }
 
 /**
- * Reconciles the claims of the set: recreates a deleted claim of an unscheduled pod, sets the set
- * as owner if they are to be deleted with it, and deletes those of ordinals removed by scaling down
- * if whenScaled is Delete.
+ * True if a claim of the missing pod with this ordinal still belongs to the pod that a scale-down
+ * removed. The garbage collector is about to delete that claim, so no new pod may use it.
+ */
+export function hasCondemnedClaim(client: Client, set: StatefulSet, ordinal: number): boolean {
+  const podName = `${set.metadata.name}-${ordinal}`;
+  return claimsOf(set, ordinal).some(({ claim }) => {
+    const { namespace, name } = claim.metadata;
+    const present = client.informer('PersistentVolumeClaim').get({ namespace, name });
+    const owners = present?.metadata.ownerReferences ?? [];
+    return owners.some((owner) => owner.kind === 'Pod' && owner.name === podName);
+  });
+}
+
+/**
+ * Recreates a deleted claim of an unscheduled pod, and sets the owners of the set's claims. The
+ * claims of surplus pods are handed to those pods only if the set `mayShrink`.
  */
 export async function reconcileClaims(
-  client: Client,
+  { client, events }: Pick<ControllerContext, 'client' | 'events'>,
   set: StatefulSet,
-  pods: readonly Pod[],
+  { pods, mayShrink }: { readonly pods: readonly Pod[]; readonly mayShrink: boolean },
 ): Promise<void> {
   if ((set.spec.volumeClaimTemplates ?? []).length === 0) return;
-  const present = new Set<number>();
-  for (const { metadata, spec } of pods) {
-    const ordinal = ordinalOf(set, metadata.name);
+  const byOrdinal = new Map<number, Pod>();
+  for (const pod of pods) {
+    const ordinal = ordinalOf(set, pod.metadata.name);
     if (ordinal === undefined) continue;
-    present.add(ordinal);
+    byOrdinal.set(ordinal, pod);
+    const isStaying = pod.metadata.deletionTimestamp === undefined && !isSurplus(set, ordinal);
     // A scheduled pod needs the claim that it has; a new one would not restore its data.
-    if (!spec.nodeName && metadata.deletionTimestamp === undefined) {
-      await makeClaims(client, set, ordinal);
-    }
+    if (!pod.spec.nodeName && isStaying) await makeClaims(client, set, ordinal);
   }
+  const isScaledAway = set.spec.persistentVolumeClaimRetentionPolicy?.whenScaled === 'Delete';
   for (const { claim, ordinal } of presentClaims(client, set)) {
-    if (isSurplus(set, ordinal) && !present.has(ordinal)) {
-      const { whenScaled, whenDeleted } = set.spec.persistentVolumeClaimRetentionPolicy ?? {};
-      if (whenScaled === 'Delete') {
-        await deleteIfPresent(client, 'PersistentVolumeClaim', claim);
-        continue;
-      }
-      // Do not add the set as the owner of a surplus claim. If whenDeleted is Retain, go on, so
-      // that an existing ownerReference is removed.
-      if (whenDeleted === 'Delete') continue;
+    const pod = byOrdinal.get(ordinal);
+    const isWaiting = isScaledAway && isSurplus(set, ordinal) && !mayShrink;
+    const { owners, hasConflict } =
+      pod === undefined || isWaiting ? decideIdleOwners(claim, set) : decideOwners(claim, set, pod);
+    const { namespace, name, uid, resourceVersion, ownerReferences = [] } = claim.metadata;
+    if (hasConflict) {
+      const text = `The retention policy is ignored for PersistentVolumeClaim ${name}, which has another controller in its ownerReferences`;
+      events.event(ownerOf(set), 'Warning', 'ConflictingController', text);
     }
-    const owners = ownersFor(claim, set, ordinal);
-    if (owners === undefined) continue;
-    const { namespace, name, uid, resourceVersion } = claim.metadata;
+    const isSame =
+      owners.length === ownerReferences.length &&
+      owners.every((owner) => ownerReferences.some((other) => sameStatus(owner, other)));
+    if (isSame) continue;
     const body = { metadata: { uid, resourceVersion, ownerReferences: owners } };
     const key = { namespace, name };
-    await client.patch('PersistentVolumeClaim', key, { type: 'merge', body });
+    await ifFound(client.patch('PersistentVolumeClaim', key, { type: 'merge', body }));
   }
 }
 
@@ -94,19 +107,6 @@ function claimIndex({ metadata }: PersistentVolumeClaim): readonly string[] {
   return [`${namespace}/${name.slice(0, name.lastIndexOf('-'))}`];
 }
 
-/**
- * The ownerReferences that a claim needs, or undefined if they are up to date: the set if the claim
- * is to be deleted with it.
- */
-function ownersFor(claim: PersistentVolumeClaim, set: StatefulSet, ordinal: number): Owners {
-  const { uid } = set.metadata;
-  const { ownerReferences = [] } = claim.metadata;
-  const wanted = claimsOf(set, ordinal)[0]?.claim.metadata.ownerReferences ?? [];
-  const isOwned = ownerReferences.some((owner) => owner.uid === uid);
-  if (isOwned === wanted.length > 0) return undefined;
-  return [...ownerReferences.filter((owner) => owner.uid !== uid), ...wanted];
-}
-
 function presentClaims(client: Client, set: StatefulSet) {
   const { namespace = '', name } = set.metadata;
   const claims = (set.spec.volumeClaimTemplates ?? []).flatMap(({ metadata }) =>
@@ -127,9 +127,4 @@ function ordinalOfClaim(set: StatefulSet, name: string): number | undefined {
     if (ordinal !== undefined) return ordinal;
   }
   return undefined;
-}
-
-function isSurplus({ spec }: StatefulSet, ordinal: number): boolean {
-  const start = spec.ordinals?.start ?? 0;
-  return ordinal < start || ordinal >= start + (spec.replicas ?? 1);
 }

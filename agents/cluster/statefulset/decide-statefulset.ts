@@ -63,6 +63,12 @@ export function decideSteps(inputs: StatefulInputs): StatefulSteps {
   return extra.length > 0 ? shrink(inputs, extra) : decideUpdate(inputs, wanted);
 }
 
+/** True if surplus pods are due for deletion: with OrderedReady, once all others are available. */
+export function mayShrink(inputs: StatefulInputs): boolean {
+  if (inputs.set.spec.podManagementPolicy === 'Parallel') return true;
+  return replicasOf(inputs).every(({ pod }) => pod !== undefined && isWell(inputs, pod));
+}
+
 /** The status for the pods, and when it will change with time alone. */
 export function describeSet(inputs: StatefulInputs): {
   readonly status: StatefulSetStatus;

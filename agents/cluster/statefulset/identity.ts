@@ -27,6 +27,12 @@ export function ordinalOf(set: StatefulSet, name: string): number | undefined {
   return /^(0|[1-9]\d*)$/.test(rest) ? Number(rest) : undefined;
 }
 
+/** True for an ordinal outside the range that the set wants. */
+export function isSurplus({ spec }: StatefulSet, ordinal: number | undefined): boolean {
+  const start = spec.ordinals?.start ?? 0;
+  return ordinal !== undefined && (ordinal < start || ordinal >= start + (spec.replicas ?? 1));
+}
+
 /** The pod with this ordinal, from one of the set's templates; `revision` is its name. */
 export function statefulPod(
   set: StatefulSet,

@@ -7,7 +7,7 @@ import type { ReconcilerWatch } from '../../../src/client/reconciler.ts';
 import type { ObjectKey, ReconcileResult } from '../../../src/client/types.ts';
 import type { PersistentVolumeClaim, Pod, StatefulSet } from '../../common/kinds.ts';
 import { controllerOf } from '../../common/owners.ts';
-import { writeStatus } from '../../common/writes.ts';
+import { sameStatus, writeStatus } from '../../common/writes.ts';
 import { claimPods } from '../common/claim-pods.ts';
 import type { ControllerContext, ControllerDeps } from '../common/controller.ts';
 import { addOwnerIndex, ownedPods } from '../common/owner-index.ts';
@@ -21,8 +21,14 @@ import {
   revisionsOf,
   templateOf,
 } from '../common/revisions.ts';
-import { addClaimIndex, makeClaims, reconcileClaims, setsOfClaim } from './claims.ts';
-import { decideSteps, describeSet, type StatefulInputs } from './decide-statefulset.ts';
+import {
+  addClaimIndex,
+  hasCondemnedClaim,
+  makeClaims,
+  reconcileClaims,
+  setsOfClaim,
+} from './claims.ts';
+import { decideSteps, describeSet, mayShrink, type StatefulInputs } from './decide-statefulset.ts';
 import { ordinalOf, ownerOf, statefulPod } from './identity.ts';
 
 /**
@@ -54,7 +60,13 @@ class StatefulSetController implements PodOwnersWork<StatefulSet> {
     {
       kind: 'PersistentVolumeClaim',
       keys: (claim) => this.#setsOf(claim),
-      filter: ({ type }) => type === 'deleted',
+      filter: (event) =>
+        event.type === 'modified'
+          ? !sameStatus(
+              event.object.metadata.ownerReferences,
+              event.previous.metadata.ownerReferences,
+            )
+          : event.type === 'deleted',
     },
   ];
 
@@ -128,9 +140,19 @@ class StatefulSetController implements PodOwnersWork<StatefulSet> {
     });
     const before = await inputs();
     this.#streaks.observe(set.metadata, before.pods, nowMs);
+    // This comes first: a scaled-down pod must own its claims before it is deleted, and a pod that
+    // is wanted again must lose them even if no pod can be created.
+    const claimFailure = await reconcileClaims(this.#context, set, {
+      pods: before.pods,
+      mayShrink: mayShrink(before),
+    }).then(
+      () => undefined,
+      (error: unknown) => ({ error }),
+    );
     const steps = decideSteps(before);
     const made: Pod[] = [];
     for (const { ordinal, revision } of steps.create) {
+      if (hasCondemnedClaim(client, set, ordinal)) continue;
       await makeClaims(client, set, ordinal);
       const template = revision === update || !known ? set.spec.template : templateOf(known);
       const pod = statefulPod(set, ordinal, { template, revision });
@@ -138,6 +160,7 @@ class StatefulSetController implements PodOwnersWork<StatefulSet> {
     }
     const awayMs = Math.max(0, ...made.map((pod) => this.#awayMs(pod)));
     const failure =
+      claimFailure ??
       (await this.#keeper.delete(owner, steps.delete)) ??
       (await this.#keeper.create(
         owner,
@@ -147,7 +170,7 @@ class StatefulSetController implements PodOwnersWork<StatefulSet> {
     const { status, againMs } = describeSet(await inputs());
     await writeStatus(client, 'StatefulSet', set, status);
     if (failure) throw failure.error;
-    await this.#syncRevisionsAndClaims(set, await inputs());
+    await this.#deleteOldRevisions(await inputs());
     const waits = [...(againMs === undefined ? [] : [againMs]), ...(awayMs > 0 ? [awayMs] : [])];
     return waits.length === 0
       ? { kind: 'done' }
@@ -158,16 +181,11 @@ class StatefulSetController implements PodOwnersWork<StatefulSet> {
     this.#streaks.forget(key);
   }
 
-  /** Deletes old revisions, and reconciles the claims. */
-  async #syncRevisionsAndClaims(
-    set: StatefulSet,
-    { pods, current, update }: StatefulInputs,
-  ): Promise<void> {
+  async #deleteOldRevisions({ set, pods, current, update }: StatefulInputs): Promise<void> {
     const { client } = this.#context;
     const revisions = pods.map(({ metadata }) => metadata.labels?.[REVISION_LABEL] ?? '');
     const used = new Set([current, update, ...revisions]);
     const limit = set.spec.revisionHistoryLimit ?? 10;
     if (limit >= 0) await deleteOldRevisions(client, ownerOf(set), { limit, used });
-    await reconcileClaims(client, set, pods);
   }
 }

@@ -63,7 +63,38 @@ t.test('statefulset: claims follow a change of the retention policy', async (t) 
 
 t.test('statefulset: whenScaled Delete deletes the claims of removed pods', async (t) => {
   const { cluster, claims, change } = await start(t, { whenScaled: 'Delete' });
+  await cluster.until('pods are made', () => cluster.list('Pod').length === 2);
   await change({ replicas: 1 });
   await cluster.until('one is gone', () => claims().length === 1);
   t.equal(claims()[0]?.metadata.name, 'data-db-0');
+});
+
+t.test(
+  'statefulset: whenScaled Delete keeps a claim that was prepared for a later pod',
+  async (t) => {
+    const { cluster, claims, change } = await start(t, { whenScaled: 'Delete' });
+    const prepared = await cluster.client.create('PersistentVolumeClaim', {
+      metadata: { namespace: 'default', name: 'data-db-2' },
+      spec: { accessModes: ['ReadWriteOnce'], resources: { requests: { storage: '1Gi' } } },
+    });
+    await change({ minReadySeconds: 1 });
+    await cluster.pass(500);
+    await change({ replicas: 3 });
+    await cluster.until('its pod is made', () => cluster.list('Pod').length === 3);
+    t.ok(claims().some(({ metadata }) => metadata.uid === prepared.metadata.uid));
+  },
+);
+
+t.test('statefulset: a new pod waits until the claim of a scaled-down pod is gone', async (t) => {
+  const { cluster, claims, change } = await start(t, { whenScaled: 'Delete' });
+  await cluster.until('pods are made', () => cluster.list('Pod').length === 2);
+  await cluster.lead('statefulset');
+  await change({ replicas: 1 });
+  await cluster.until('one pod is gone', () => cluster.list('Pod').length === 1);
+  await change({ replicas: 2 });
+  await cluster.pass(1000);
+  t.equal(cluster.list('Pod').length, 1, 'no garbage collector has run');
+  await cluster.lead('statefulset', 'storage-protection', 'garbage-collector');
+  await cluster.until('the pod is back', () => cluster.list('Pod').length === 2);
+  t.equal(claims().filter(({ metadata }) => !metadata.ownerReferences?.length).length, 2);
 });

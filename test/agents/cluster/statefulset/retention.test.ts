@@ -3,7 +3,8 @@
 import t from 'tap';
 import { addClaimIndex, reconcileClaims } from '../../../../agents/cluster/statefulset/claims.ts';
 import type { Pod, StatefulSet } from '../../../../agents/common/kinds.ts';
-import type { KubeObject } from '../../../../src/resources/types.ts';
+import type { EventRecorder } from '../../../../src/client/events.ts';
+import type { KubeObject, OwnerReference } from '../../../../src/resources/types.ts';
 import { FakeInformers } from '../../../support/fake-informers.ts';
 
 /** Differences from the set `db`, which was scaled from two pods to one and has no pod now. */
@@ -11,7 +12,8 @@ type Case = {
   readonly policy?: object;
   readonly start?: number;
   readonly claims?: readonly string[];
-  readonly owner?: string;
+  readonly owner?: Partial<OwnerReference>;
+  readonly mayShrink?: boolean;
   readonly pod?: {
     readonly name: string;
     readonly nodeName?: string;
@@ -20,9 +22,19 @@ type Case = {
 };
 
 const SCALED = { policy: { whenScaled: 'Delete' } };
+const SURPLUS = { ...SCALED, claims: ['data-db-1'], pod: { name: 'db-1' } };
+const DELETED = { policy: { whenDeleted: 'Delete' } };
+const OF_POD = { kind: 'Pod', name: 'db-1', uid: 'db-1', controller: true };
 
 async function writesOf(given: Case): Promise<string> {
-  const { policy, start = 0, claims = ['data-db-0', 'data-db-1'], owner, pod } = given;
+  const {
+    policy,
+    start = 0,
+    claims = ['data-db-0', 'data-db-1'],
+    owner,
+    pod,
+    mayShrink = true,
+  } = given;
   const informers = new FakeInformers();
   const writes: string[] = [];
   const client = informers.clientWith({
@@ -32,7 +44,9 @@ async function writesOf(given: Case): Promise<string> {
       writes.push(`${name} of [${body.metadata.ownerReferences?.map(({ uid }) => uid)}]`),
   });
   addClaimIndex(client);
-  const ownerReferences = owner ? [{ apiVersion: 'v1', kind: 'Any', name: owner, uid: owner }] : [];
+  const ownerReferences = owner
+    ? [{ apiVersion: 'v1', kind: 'Any', name: 'other', uid: 'other', ...owner }]
+    : [];
   for (const name of claims)
     informers.put('PersistentVolumeClaim', {
       metadata: { namespace: 'default', name, ownerReferences },
@@ -47,27 +61,40 @@ async function writesOf(given: Case): Promise<string> {
       persistentVolumeClaimRetentionPolicy: policy,
     },
   } as unknown as StatefulSet;
-  const pods = pod ? [{ metadata: pod, spec: { nodeName: pod.nodeName } } as Pod] : [];
-  await reconcileClaims(client, set, pods);
+  const pods = pod
+    ? [{ metadata: { ...pod, uid: pod.name }, spec: { nodeName: pod.nodeName } } as Pod]
+    : [];
+  const event = (_: unknown, _type: string, reason: string) => writes.push(reason);
+  const events = { event } as unknown as EventRecorder;
+  await reconcileClaims({ client, events }, set, { pods, mayShrink });
   return writes.join() || 'nothing';
 }
 
 const CASES: Record<string, readonly [Case, string]> = {
   'no policy': [{}, 'nothing'],
-  'whenScaled: Retain': [{ policy: { whenScaled: 'Retain' } }, 'nothing'],
-  'whenScaled: Delete': [SCALED, 'delete data-db-1'],
-  'the pod is still there': [{ ...SCALED, pod: { name: 'db-1' } }, 'nothing'],
-  'the ordinals start at 1': [{ ...SCALED, start: 1 }, 'delete data-db-0'],
+  'whenScaled: Retain': [{ ...SURPLUS, policy: { whenScaled: 'Retain' } }, 'nothing'],
+  'whenScaled: Delete': [SURPLUS, 'data-db-1 of [db-1]'],
+  'no pod was scaled down': [SCALED, 'nothing'],
+  'the scale-down waits for other pods': [{ ...SURPLUS, mayShrink: false }, 'nothing'],
+  'the pod is wanted again': [{ ...SURPLUS, start: 1, owner: OF_POD }, 'data-db-1 of []'],
+  'the ordinals start at 2': [{ ...SURPLUS, start: 2 }, 'data-db-1 of [db-1]'],
+  'another controller': [{ ...SURPLUS, owner: { controller: true } }, 'ConflictingController'],
+  'an earlier pod': [{ ...SURPLUS, owner: { ...OF_POD, uid: 'old' } }, 'ConflictingController'],
+  'the pod takes over from the set': [
+    { ...SURPLUS, policy: { whenScaled: 'Delete', whenDeleted: 'Delete' }, owner: { uid: 'db' } },
+    'data-db-1 of [db-1]',
+  ],
   'names that only look alike': [
-    { ...SCALED, claims: ['data-db-01', 'data-db-old', 'logs-db-1'] },
+    { ...SURPLUS, claims: ['data-db-01', 'data-db-old', 'logs-db-1'] },
     'nothing',
   ],
   'whenDeleted: Delete': [
-    { policy: { whenDeleted: 'Delete' }, owner: 'other' },
+    { ...DELETED, owner: { uid: 'other' }, pod: { name: 'db-0' } },
     'data-db-0 of [other,db]',
   ],
+  'whenDeleted: Delete, and no pod has used the claims': [DELETED, 'nothing'],
   'whenDeleted is back at Retain': [
-    { policy: { whenDeleted: 'Retain' }, owner: 'db' },
+    { policy: { whenDeleted: 'Retain' }, owner: { uid: 'db' } },
     'data-db-0 of [],data-db-1 of []',
   ],
   'an unscheduled pod lacks its claim': [{ claims: [], pod: { name: 'db-0' } }, 'create data-db-0'],
