@@ -31,6 +31,8 @@ export type IssueOptions = {
   readonly lifetimeMs?: number;
   /** Valid from 1970, also if the issuer's clock is ahead. Default: from a day ago. */
   readonly hasNoStart?: boolean;
+  /** How long before its issue the certificate is valid. Default: a day. */
+  readonly backdatingMs?: number;
   /** Default: the machine's clock. */
   readonly clock?: Clock;
 };
@@ -61,7 +63,7 @@ export async function createAuthority(options: AuthorityOptions = {}): Promise<K
     // Valid from 1970, so that a wrong clock on the node that creates the cluster cannot lock all
     // clients out.
     notBefore: new Date(0),
-    notAfter: lifetimeMs === undefined ? NO_END : validity(lifetimeMs, options.clock).notAfter,
+    notAfter: lifetimeMs === undefined ? NO_END : validity(lifetimeMs, options).notAfter,
     signingAlgorithm: SIGNING,
     keys,
     extensions: [
@@ -141,7 +143,7 @@ export async function certify(
 ): Promise<string> {
   const issuer = new X509Certificate(authority.certificatePem);
   const { lifetimeMs = LEAF_LIFETIME_MS } = options;
-  const period = validity(lifetimeMs, options.clock);
+  const period = validity(lifetimeMs, options);
   if (options.hasNoStart) period.notBefore = new Date(0);
   if (period.notAfter > issuer.notAfter) period.notAfter = issuer.notAfter;
   if (period.notAfter <= period.notBefore) {
@@ -164,9 +166,12 @@ export async function certify(
   return certificate.toString('pem');
 }
 
-function validity(lifetimeMs: number, clock: Clock = systemClock) {
+function validity(
+  lifetimeMs: number,
+  { clock = systemClock, backdatingMs = BACK_DATING_MS }: IssueOptions,
+) {
   const now = clock.nowMs();
-  return { notBefore: new Date(now - BACK_DATING_MS), notAfter: new Date(now + lifetimeMs) };
+  return { notBefore: new Date(now - backdatingMs), notAfter: new Date(now + lifetimeMs) };
 }
 
 /** 127 random bits: unique without a counter, and positive in ASN.1. */

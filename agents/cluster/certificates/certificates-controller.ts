@@ -11,7 +11,14 @@ import { isOwnSigner } from '../../../src/resources/certificates/signers.ts';
 import type { CertificateSigningRequest } from '../../common/kinds.ts';
 import { deleteIfPresent } from '../../common/writes.ts';
 import { type ControllerDeps, controller } from '../common/controller.ts';
-import { approvingPermission, endMs, phaseOf, signingProblem } from './decide-certificates.ts';
+import {
+  approvingPermission,
+  endMs,
+  phaseOf,
+  signingProblem,
+  type Validity,
+  validityOf,
+} from './decide-certificates.ts';
 
 /** The cluster's CA. */
 export interface CertificateSigner {
@@ -20,17 +27,12 @@ export interface CertificateSigner {
    */
   read(pem: string): Promise<RequestedSubject>;
   /** The certificate for a request, PEM. */
-  sign(
-    pem: string,
-    options: { readonly usages: readonly string[]; readonly lifetimeMs: number },
-  ): Promise<string>;
+  sign(pem: string, options: Validity & { readonly usages: readonly string[] }): Promise<string>;
   /** True if the requesting user may create this subresource of certificatesigningrequests. */
   permits(spec: CertificateSigningRequest['spec'], subresource: string): Promise<boolean>;
 }
 
 const NAME = 'certificates';
-/** Default lifetime of a certificate. */
-const LIFETIME_MS = 365 * 86_400_000;
 /** The longest delay between checks, because timers do not notice wall clock adjustments. */
 const RECHECK_MS = 600_000;
 
@@ -78,12 +80,8 @@ async function advance(
   }
   const problem = typeof subject === 'string' ? subject : signingProblem(request, subject);
   if (problem !== undefined) return fail(client, request, problem);
-  const { usages = [], expirationSeconds } = request.spec;
-  const wantedMs = expirationSeconds === undefined ? LIFETIME_MS : expirationSeconds * 1000;
-  const lifetimeMs = Math.min(wantedMs, LIFETIME_MS);
-  const certificate = Buffer.from(await signer.sign(pem, { usages, lifetimeMs })).toString(
-    'base64',
-  );
+  const options = { usages: request.spec.usages ?? [], ...validityOf(request) };
+  const certificate = Buffer.from(await signer.sign(pem, options)).toString('base64');
   const status = { ...request.status, certificate };
   await client.updateStatus('CertificateSigningRequest', { ...request, status });
 }

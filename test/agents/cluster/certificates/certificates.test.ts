@@ -62,6 +62,37 @@ t.test('certificates: approved requests are signed, for the requested time', asy
 });
 
 t.test(
+  'certificates: backdated by five minutes, which only a long lifetime includes',
+  async (t) => {
+    const { cluster, get, ask, decide } = await start(t);
+    const request = await certificateRequest({ name: 'ann' });
+    for (const [hours, minutes] of [
+      [1, 65],
+      [8, 480],
+    ] as const) {
+      const name = `for-${hours}`;
+      await ask(name, request, { expirationSeconds: hours * 3600 });
+      await decide(name, 'Approved');
+      await cluster.until(name, () => get(name)?.status?.certificate !== undefined);
+      const pem = Buffer.from(get(name)?.status?.certificate ?? '', 'base64');
+      const { validFrom, validTo } = new X509Certificate(pem);
+      t.equal((Date.parse(validTo) - Date.parse(validFrom)) / 60_000, minutes);
+    }
+  },
+);
+
+t.test('certificates: a request that is approved late waits a day for its signer', async (t) => {
+  const { cluster, get, ask, decide } = await start(t);
+  await ask('late', await certificateRequest({ name: 'ann' }), { signerName: 'example.com/slow' });
+  cluster.clock.advance(23 * HOUR_MS);
+  await decide('late', 'Approved');
+  await cluster.pass(20);
+  cluster.clock.advance(2 * HOUR_MS);
+  await cluster.pass(100);
+  t.ok(get('late'));
+});
+
+t.test(
   'certificates: a request that violates the signer’s rules gets the condition Failed',
   async (t) => {
     const { cluster, get, ask, decide, conditionOf } = await start(t);
