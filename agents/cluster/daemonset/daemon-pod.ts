@@ -28,10 +28,14 @@ export function toleratingPod(daemonSet: DaemonSet): Pod {
   const pod = podFromTemplate(daemonSet, daemonSet.spec.template, reference);
   const network = pod.spec.hostNetwork ? [tolerating('network-unavailable', 'NoSchedule')] : [];
   const given = pod.spec.tolerations ?? [];
-  const missing = [...TOLERATED, ...network].filter(
-    ({ key, effect }) => !given.some((one) => one.key === key && one.effect === effect),
-  );
-  pod.spec.tolerations = [...given, ...missing];
+  const added = [...TOLERATED, ...network];
+  // The template's own tolerationSeconds for one of these taints does not apply.
+  const isSame = (a: Toleration, b: Toleration) =>
+    a.key === b.key && a.effect === b.effect && a.operator === b.operator;
+  pod.spec.tolerations = [
+    ...given.map((one) => added.find((other) => isSame(one, other)) ?? one),
+    ...added.filter((one) => !given.some((other) => isSame(one, other))),
+  ];
   return pod;
 }
 

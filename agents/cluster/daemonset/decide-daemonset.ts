@@ -3,13 +3,14 @@
  * pods and wall time are inputs.
  */
 
-import { rollingLimits } from '../../../src/resources/common/int-or-string.ts';
+import { rollingLimits, scaledValue } from '../../../src/resources/common/int-or-string.ts';
 import type { DaemonSet, DaemonSetStatus, Node, Pod } from '../../common/kinds.ts';
 import { admitsNode } from '../../common/node-selectors.ts';
+import { byName } from '../../common/owners.ts';
 import { isPodRejected } from '../../common/rejected-pods.ts';
 import { firstUntolerated } from '../../common/taints.ts';
 import { pastMs } from '../../common/times.ts';
-import { isPodActive, isPodReady, msUntilAvailable } from '../common/pods.ts';
+import { isPodActive, isPodFinished, isPodReady, msUntilAvailable } from '../common/pods.ts';
 import { rejectionBackoffMs } from '../common/rejections.ts';
 import { REVISION_LABEL } from '../common/revisions.ts';
 import { nodeNameOf, toleratingPod } from './daemon-pod.ts';
@@ -46,21 +47,34 @@ type NodePlacement = {
   readonly mayStay: boolean;
   /** All pods of the DaemonSet there, including finished and terminating ones. */
   readonly pods: readonly Pod[];
-  /** Neither finished nor terminating, oldest first. */
+  /** Neither finished nor terminating: scheduled pods first, then the oldest. */
   readonly running: readonly Pod[];
+};
+
+/** The pod of the current template on a node, and the pod of an earlier template. */
+type Side = Pick<NodePlacement, 'node' | 'shouldRun'> & {
+  readonly current: Pod | undefined;
+  readonly old: Pod | undefined;
 };
 
 /** Compares existing and desired pods, node by node. */
 export function decideDaemons(inputs: DaemonInputs): DaemonDecision {
   const placements = placementsOf(inputs);
-  const surges = (inputs.daemonSet.spec.updateStrategy?.rollingUpdate?.maxSurge ?? 0) !== 0;
+  const { maxSurge = 0 } = inputs.daemonSet.spec.updateStrategy?.rollingUpdate ?? {};
+  const surges = (scaledValue(maxSurge, 1, 'up') ?? 0) > 0;
+  // With maxSurge, a new pod need not wait for a terminating one.
+  const isInTheWay = ({ metadata }: Pod) => !surges || metadata.deletionTimestamp === undefined;
   const create = placements
-    .filter(({ shouldRun, pods }) => shouldRun && pods.length === 0)
+    .filter(({ shouldRun, pods }) => shouldRun && !pods.some(isInTheWay))
     .map(({ node }) => node);
   const remove = placements.flatMap((placement) => surplusPods(placement, inputs, surges));
   const known = new Set(placements.map(({ node }) => node));
+  // A bound pod of a missing node is left to the pod garbage collector: the node may come back.
   const stranded = inputs.pods.filter(
-    (pod) => !known.has(nodeNameOf(pod) ?? '') && pod.metadata.deletionTimestamp === undefined,
+    (pod) =>
+      !pod.spec.nodeName &&
+      !known.has(nodeNameOf(pod) ?? '') &&
+      pod.metadata.deletionTimestamp === undefined,
   );
   const update = decideUpdate(placements, inputs);
   const gone = new Set([...remove, ...stranded, ...update.delete]);
@@ -74,7 +88,12 @@ export function decideDaemons(inputs: DaemonInputs): DaemonDecision {
 function placementsOf({ daemonSet, nodes, pods }: DaemonInputs): NodePlacement[] {
   const { spec } = toleratingPod(daemonSet);
   const tolerations = spec.tolerations ?? [];
-  const byNode = Map.groupBy(pods, nodeNameOf);
+  // A deleted pod that has ended is kept only by a finalizer, and does not delay its successor.
+  const isOver = (pod: Pod) => isPodFinished(pod) && pod.metadata.deletionTimestamp !== undefined;
+  const byNode = Map.groupBy(
+    pods.filter((pod) => !isOver(pod)),
+    nodeNameOf,
+  );
   return nodes.map((node) => {
     const { name } = node.metadata;
     const taints = node.spec.taints ?? [];
@@ -86,7 +105,7 @@ function placementsOf({ daemonSet, nodes, pods }: DaemonInputs): NodePlacement[]
       shouldRun: fits && free(['NoSchedule', 'NoExecute']),
       mayStay: fits && free(['NoExecute']),
       pods: there,
-      running: there.filter(isPodActive).sort((a, b) => createdMs(a) - createdMs(b)),
+      running: there.filter(isPodActive).sort(byPrecedence),
     };
   });
 }
@@ -130,32 +149,53 @@ function decideUpdate(
   const wanted = placements.filter(({ shouldRun }) => shouldRun);
   const { maxSurge, maxUnavailable } = updateStrategy.rollingUpdate ?? {};
   const limits = rollingLimits(maxSurge, maxUnavailable, wanted.length);
-  const sides = wanted.map(({ node, running, pods }) => ({
-    node,
-    // A failed pod of the current template still counts as the node's current pod. Otherwise, with
-    // maxSurge, a replacement would be created beside the old pod at once.
-    current: running.find(isCurrent) ?? pods.find(isCurrent),
-    old: running.find((pod) => hashOf(pod) !== hash),
-  }));
+  // On a node with an untolerated NoSchedule taint an outdated pod is deleted, and not replaced.
+  const sides = placements
+    .filter(({ mayStay }) => mayStay)
+    .map(({ node, shouldRun, running, pods }) => ({
+      node,
+      shouldRun,
+      // A failed pod of the current template still counts as the node's current pod. Otherwise,
+      // with maxSurge, a replacement would be created beside the old pod at once.
+      current: running.find(isCurrent) ?? pods.find(isCurrent),
+      old: running.find((pod) => hashOf(pod) !== hash),
+    }));
   const outdated = sides.filter(({ current, old }) => old !== undefined && current === undefined);
-  const isDown = ({ old }: (typeof sides)[number]) => old !== undefined && !available(old);
+  const isDown = ({ old }: Side) => old !== undefined && !available(old);
   const [down, up] = [outdated.filter(isDown), outdated.filter((side) => !isDown(side))];
   if (limits.surge > 0) {
     const surging = sides.filter(
       ({ current, old }) => old !== undefined && current !== undefined && !available(current),
     );
     const room = Math.max(0, limits.surge - surging.length);
-    const replaced = sides.flatMap(({ current, old }) =>
-      old !== undefined && current !== undefined && available(current) ? [old] : [],
+    const replaced = sides.filter(
+      ({ current, old }) =>
+        old && current && isPodActive(current) && (available(current) || !isPodReady(old)),
     );
-    return { create: [...down, ...up.slice(0, room)].map(({ node }) => node), delete: replaced };
+    const isWanted = ({ shouldRun }: Side) => shouldRun;
+    const isUnwanted = (side: Side) => !isWanted(side);
+    const serving = sides
+      .map(({ old, current }) => old ?? current)
+      .filter((pod) => pod && available(pod));
+    const spare = Math.max(0, serving.length - wanted.length);
+    const dropped = [...down.filter(isUnwanted), ...up.filter(isUnwanted).slice(0, spare)];
+    const renewed = [...down.filter(isWanted), ...up.filter(isWanted).slice(0, room)];
+    return {
+      create: renewed.map(({ node }) => node),
+      delete: oldPodsOf([...replaced, ...dropped]),
+    };
   }
   const missing = sides.filter(
-    ({ current, old }) => old === undefined && (current === undefined || !available(current)),
+    ({ shouldRun, current, old }) =>
+      shouldRun && old === undefined && (current === undefined || !available(current)),
   );
   const room = Math.max(0, limits.unavailable - missing.length);
   const leaving = [...down, ...up.slice(0, Math.max(0, room - down.length))];
-  return { create: [], delete: leaving.flatMap(({ old }) => (old === undefined ? [] : [old])) };
+  return { create: [], delete: oldPodsOf(leaving) };
+}
+
+function oldPodsOf(sides: readonly Side[]): Pod[] {
+  return sides.flatMap(({ old }) => old ?? []);
 }
 
 function describe(
@@ -168,8 +208,9 @@ function describe(
   let [ready, available, updated] = [0, 0, 0];
   for (const { running } of wanted) {
     const [first] = running;
-    if (running.some((pod) => hashOf(pod) === hash)) updated++;
     if (first === undefined) continue;
+    // With maxSurge, a node is updated only once its old pod is deleted.
+    if (running.every((pod) => hashOf(pod) === hash)) updated++;
     if (running.some(isPodReady)) ready++;
     const until = running.map((pod) => msUntilAvailable(pod, minReadySeconds, nowMs));
     if (until.includes(0)) available++;
@@ -178,9 +219,8 @@ function describe(
   const failed = placements.flatMap(({ pods }) => pods.filter((pod) => !isPodActive(pod)));
   waits.push(...failed.map((pod) => keptMs(pod, hash, nowMs)));
   const due = waits.filter((ms) => ms > 0);
-  const { collisionCount, conditions } = daemonSet.status ?? {};
+  const { conditions } = daemonSet.status ?? {};
   const status: DaemonSetStatus = {
-    ...(collisionCount === undefined ? {} : { collisionCount }),
     ...(conditions === undefined ? {} : { conditions }),
     currentNumberScheduled: wanted.filter(({ running }) => running.length > 0).length,
     desiredNumberScheduled: wanted.length,
@@ -192,6 +232,11 @@ function describe(
     ...(available === wanted.length ? {} : { numberUnavailable: wanted.length - available }),
   };
   return { status, againMs: due.length === 0 ? undefined : Math.min(...due) };
+}
+
+function byPrecedence(a: Pod, b: Pod): number {
+  const waits = ({ spec }: Pod) => Number(!spec.nodeName);
+  return waits(a) - waits(b) || createdMs(a) - createdMs(b) || byName(a, b);
 }
 
 function hashOf({ metadata }: Pod): string | undefined {
