@@ -63,7 +63,8 @@ function* sortByClaim(
   return claims;
 }
 
-async function mayAdopt(client: Client, { kind, metadata }: PodOwner): Promise<boolean> {
+/** Asks the API whether the owner still exists and is not being deleted. */
+export async function mayAdopt(client: Client, { kind, metadata }: PodOwner): Promise<boolean> {
   const { namespace = '', name, uid } = metadata;
   const live = await getIfPresent(client, kind, { namespace, name });
   if (live === undefined) return false;

@@ -7,10 +7,23 @@ import { isAlreadyExists } from '../../../src/client/errors.ts';
 import type { Client } from '../../../src/client/types.ts';
 import { type Int64, parseJson, toBigInt } from '../../../src/lib/exact-json.ts';
 import { compareInt64, nextCount } from '../../../src/resources/common/int64.ts';
-import type { ControllerRevision, PodTemplateSpec } from '../../common/kinds.ts';
-import { controllerOf, controllerReference, type PodOwner } from '../../common/owners.ts';
+import { matchesLabelSelector } from '../../../src/resources/common/labels.ts';
+import type {
+  ControllerRevision,
+  DaemonSet,
+  LabelSelector,
+  PodTemplateSpec,
+  StatefulSet,
+} from '../../common/kinds.ts';
+import {
+  controllerOf,
+  controllerReference,
+  decideClaim,
+  type PodOwner,
+} from '../../common/owners.ts';
 import { canonicalJson, deleteIfPresent } from '../../common/writes.ts';
-import { ownedBy } from './owner-index.ts';
+import { mayAdopt } from './claim-pods.ts';
+import { claimable, ownedBy } from './owner-index.ts';
 
 /** Label with the name of the revision, on pods and revisions. */
 export const REVISION_LABEL = 'controller-revision-hash';
@@ -30,23 +43,62 @@ export function revisionsOf(client: Client, owner: PodOwner): readonly Controlle
   return [...revisions].sort((a, b) => compareInt64(toBigInt(a.revision), toBigInt(b.revision)));
 }
 
+type CurrentRevision = { readonly revision: ControllerRevision; readonly collisionCount: number };
+
 /**
- * The revision of `template`, which becomes the newest: it is created or renumbered if necessary.
+ * The revision of the workload's template, which becomes the newest: it is adopted, created or
+ * renumbered if necessary.
  */
 export async function currentRevision(
   client: Client,
   owner: PodOwner,
-  template: PodTemplateSpec,
-): Promise<ControllerRevision> {
+  { spec: { template, selector }, status }: DaemonSet | StatefulSet,
+): Promise<CurrentRevision> {
+  await adoptRevisions(client, owner, selector);
+  const collisionCount = status?.collisionCount ?? 0;
   const present = revisionsOf(client, owner);
   const newest = present.at(-1);
   const data = dataOf(template);
   const text = canonicalJson(data);
   const known = present.findLast((revision) => canonicalJson(revision.data) === text);
-  if (known !== undefined && known === newest) return known;
+  if (known !== undefined && known === newest) return { revision: known, collisionCount };
   const revision = nextCount(newest?.revision ?? 0);
-  if (known !== undefined) return client.update('ControllerRevision', { ...known, revision });
-  return create(client, owner, { template, data, revision });
+  if (known === undefined) {
+    return create(client, owner, { template, data, revision, collisions: collisionCount });
+  }
+  const raised = await client.update('ControllerRevision', { ...known, revision });
+  return { revision: raised, collisionCount };
+}
+
+/**
+ * Adopts the orphaned revisions that `selector` matches, the newest first. An orphan is left alone
+ * if the owner has a revision of the same template: its pods are labelled with that revision, and
+ * would be replaced if the orphan became the current one.
+ */
+async function adoptRevisions(
+  client: Client,
+  owner: PodOwner,
+  selector: LabelSelector,
+): Promise<void> {
+  const orphans = [...claimable(client.informer('ControllerRevision'), owner, selector)].filter(
+    (one) =>
+      decideClaim(owner, one, matchesLabelSelector(selector, one.metadata.labels ?? {})) ===
+      'adopt',
+  );
+  if (orphans.length === 0) return;
+  const createdMs = ({ metadata }: ControllerRevision) =>
+    Date.parse(metadata.creationTimestamp ?? '');
+  const templates = new Set(revisionsOf(client, owner).map(({ data }) => canonicalJson(data)));
+  const reference = controllerReference(owner, owner.apiVersion, owner.kind);
+  for (const orphan of orphans.sort((a, b) => createdMs(b) - createdMs(a))) {
+    const text = canonicalJson(orphan.data);
+    if (templates.has(text)) continue;
+    if (!(await mayAdopt(client, owner))) return;
+    const ownerReferences = [...(orphan.metadata.ownerReferences ?? []), reference];
+    const metadata = { ...orphan.metadata, ownerReferences };
+    await client.update('ControllerRevision', { ...orphan, metadata });
+    templates.add(text);
+  }
 }
 
 /** Deletes the oldest revisions beyond `limit` that no pod uses. */
@@ -72,27 +124,39 @@ type NewRevision = {
   readonly template: PodTemplateSpec;
   readonly data: unknown;
   readonly revision: Int64;
+  /** The owner's name collisions so far. */
+  readonly collisions: number;
 };
 
 async function create(
   client: Client,
   owner: PodOwner,
-  { template, data, revision }: NewRevision,
-): Promise<ControllerRevision> {
-  const { name: ownerName, namespace = '' } = owner.metadata;
-  for (let collision = 0; collision < COLLISIONS_MAX; collision++) {
+  { template, data, revision, collisions }: NewRevision,
+): Promise<CurrentRevision> {
+  const { name: ownerName, namespace = '', annotations } = owner.metadata;
+  for (let collision = collisions; collision < collisions + COLLISIONS_MAX; collision++) {
     const hash = nameHash(canonicalJson(template), collision === 0 ? undefined : collision);
     const name = `${ownerName}-${hash}`;
     const labels = { ...template.metadata?.labels, [REVISION_LABEL]: hash };
     const ownerReferences = [controllerReference(owner, owner.apiVersion, owner.kind)];
-    const metadata = { name, namespace, labels, ownerReferences };
+    // `kubectl rollout history` reads kubernetes.io/change-cause from the revision.
+    const metadata = {
+      name,
+      namespace,
+      labels,
+      ownerReferences,
+      ...(annotations && { annotations }),
+    };
     try {
-      return await client.create('ControllerRevision', { metadata, data, revision });
+      const created = await client.create('ControllerRevision', { metadata, data, revision });
+      return { revision: created, collisionCount: collision };
     } catch (error) {
       if (!isAlreadyExists(error)) throw error;
       const found = await client.get('ControllerRevision', { namespace, name });
       const ours = controllerOf(found)?.uid === owner.metadata.uid;
-      if (ours && canonicalJson(found.data) === canonicalJson(data)) return found;
+      if (ours && canonicalJson(found.data) === canonicalJson(data)) {
+        return { revision: found, collisionCount: collision };
+      }
     }
   }
   throw new Error(`no name is left for a revision of ${ownerName}`);

@@ -57,8 +57,9 @@ class DaemonSetController implements PodOwnersWork<DaemonSet> {
     const owner = ownerOf(daemonSet);
     await claimPods(this.#context, owner, daemonSet.spec);
     if (daemonSet.metadata.deletionTimestamp !== undefined) return { kind: 'done' };
-    const { metadata } = await currentRevision(client, owner, daemonSet.spec.template);
-    const hash = metadata.labels?.[REVISION_LABEL] ?? '';
+    const { revision, collisionCount } = await currentRevision(client, owner, daemonSet);
+    const { metadata } = revision;
+    const hash = metadata.labels?.[REVISION_LABEL] ?? metadata.name;
     // Both calls of `decide` use the same time. If a backoff ended between them, the first would
     // not act on it and the second would not schedule another reconcile.
     const nowMs = clock.nowMs();
@@ -83,7 +84,10 @@ class DaemonSetController implements PodOwnersWork<DaemonSet> {
       ));
     // Computed again: the cache now reflects the pods just created and deleted.
     const { status, againMs } = decide(await ownedPods(this.#context, daemonSet));
-    await writeStatus(client, 'DaemonSet', daemonSet, status);
+    await writeStatus(client, 'DaemonSet', daemonSet, {
+      ...status,
+      ...(collisionCount > 0 && { collisionCount }),
+    });
     if (failure) throw failure.error;
     await this.#forgetOld(daemonSet, metadata.name);
     return againMs === undefined ? { kind: 'done' } : { kind: 'again', afterMs: againMs + 1 };

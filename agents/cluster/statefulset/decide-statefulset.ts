@@ -10,7 +10,7 @@ import { BURST_MAX } from '../common/batches.ts';
 import { hasBeenReady, isPodFinished, isPodReady, msUntilAvailable } from '../common/pods.ts';
 import { rejectionBackoffMs } from '../common/rejections.ts';
 import { REVISION_LABEL } from '../common/revisions.ts';
-import { ordinalOf } from './identity.ts';
+import { isSurplus, ordinalOf } from './identity.ts';
 
 export type StatefulInputs = {
   readonly set: StatefulSet;
@@ -19,6 +19,7 @@ export type StatefulInputs = {
   /** Names of currentRevision and updateRevision. */
   readonly current: string;
   readonly update: string;
+  readonly collisionCount: number;
   readonly nowMs: number;
 };
 
@@ -88,9 +89,9 @@ export function describeSet(inputs: StatefulInputs): {
     ready === replicas &&
     present.length === replicas;
   const currentRevision = rolledOut ? update : current;
-  const { collisionCount, conditions } = set.status ?? {};
+  const { conditions } = set.status ?? {};
   const status: StatefulSetStatus = {
-    ...(collisionCount === undefined ? {} : { collisionCount }),
+    collisionCount: inputs.collisionCount,
     ...(conditions === undefined ? {} : { conditions }),
     observedGeneration: set.metadata.generation ?? 0,
     replicas: present.length,
@@ -123,11 +124,9 @@ function replicasOf({ set, pods }: StatefulInputs): Replica[] {
 
 /** Pods whose ordinal is outside the wanted range, in order of deletion: the highest first. */
 function excess(set: StatefulSet, pods: readonly Pod[]): Pod[] {
-  const start = set.spec.ordinals?.start ?? 0;
-  const end = start + (set.spec.replicas ?? 1);
-  const ordinalOfPod = (pod: Pod) => ordinalOf(set, pod.metadata.name) ?? start;
+  const ordinalOfPod = (pod: Pod) => ordinalOf(set, pod.metadata.name) ?? 0;
   return pods
-    .filter((pod) => ordinalOfPod(pod) < start || ordinalOfPod(pod) >= end)
+    .filter((pod) => isSurplus(set, ordinalOf(set, pod.metadata.name)))
     .sort((a, b) => ordinalOfPod(b) - ordinalOfPod(a));
 }
 
@@ -138,7 +137,7 @@ function excess(set: StatefulSet, pods: readonly Pod[]): Pod[] {
 function shrink(inputs: StatefulInputs, extra: readonly Pod[]): StatefulSteps {
   const [last] = extra;
   if (last === undefined || isLeaving(last)) return NOTHING;
-  const isOnlyOne = extra.slice(1).every((pod) => isPodReady(pod) && !isLeaving(pod));
+  const isOnlyOne = extra.slice(1).every((pod) => isWell(inputs, pod));
   return isWell(inputs, last) || isOnlyOne ? { create: [], delete: [last] } : NOTHING;
 }
 
@@ -147,15 +146,23 @@ function decideUpdate(inputs: StatefulInputs, wanted: readonly Replica[]): State
   const { set, update } = inputs;
   const { updateStrategy, ordinals, replicas = 1 } = set.spec;
   if (updateStrategy?.type !== 'RollingUpdate') return NOTHING;
-  const { partition = 0, maxUnavailable = 1 } = updateStrategy.rollingUpdate ?? {};
+  const { partition = 0, maxUnavailable } = updateStrategy.rollingUpdate ?? {};
   const first = (ordinals?.start ?? 0) + partition;
-  let room = Math.max(1, scaledValue(maxUnavailable, replicas, 'up') ?? 1);
+  let room = Math.max(1, scaledValue(maxUnavailable ?? 1, replicas, 'down') ?? 1);
+  // maxUnavailable counts every unavailable pod, also one that the update has not reached. A set
+  // without the field waits only for the pods that it has updated.
+  const unavailable = wanted.filter(({ pod }) => pod === undefined || !isWell(inputs, pod));
+  let spare = maxUnavailable === undefined ? Infinity : room - unavailable.length;
   const replaced: Pod[] = [];
   for (const { ordinal, pod } of wanted.toReversed()) {
     if (room === 0 || ordinal < first) break;
     if (pod === undefined) {
       room--;
     } else if (revisionOf(pod) !== update && !isLeaving(pod)) {
+      if (isWell(inputs, pod)) {
+        if (spare <= 0) continue;
+        spare--;
+      }
       replaced.push(pod);
       room--;
     } else if (!isWell(inputs, pod)) {

@@ -33,6 +33,16 @@ export function isSurplus({ spec }: StatefulSet, ordinal: number | undefined): b
   return ordinal !== undefined && (ordinal < start || ordinal >= start + (spec.replicas ?? 1));
 }
 
+/** The labels by which a Service selects the single pod with this ordinal. */
+export function identityLabels(set: StatefulSet, ordinal: number): Record<string, string> {
+  return { [POD_NAME]: `${set.metadata.name}-${ordinal}`, [POD_INDEX]: String(ordinal) };
+}
+
+/** True for a pod without its name as a label, such as an adopted one. */
+export function lacksIdentity({ metadata }: Pod): boolean {
+  return metadata.labels?.[POD_NAME] !== metadata.name;
+}
+
 /** The pod with this ordinal, from one of the set's templates; `revision` is its name. */
 export function statefulPod(
   set: StatefulSet,
@@ -44,12 +54,7 @@ export function statefulPod(
   const { metadata, spec, ...pod } = podFromTemplate(set, template, reference);
   const { generateName: _generated, ...rest } = metadata;
   const name = `${set.metadata.name}-${ordinal}`;
-  const labels = {
-    ...rest.labels,
-    [POD_NAME]: name,
-    [POD_INDEX]: String(ordinal),
-    [REVISION_LABEL]: revision,
-  };
+  const labels = { ...rest.labels, ...identityLabels(set, ordinal), [REVISION_LABEL]: revision };
   const claims = claimsOf(set, ordinal).map(({ volume, claim }) => ({
     name: volume,
     persistentVolumeClaim: { claimName: claim.metadata.name },

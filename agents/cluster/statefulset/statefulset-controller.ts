@@ -7,7 +7,7 @@ import type { ReconcilerWatch } from '../../../src/client/reconciler.ts';
 import type { ObjectKey, ReconcileResult } from '../../../src/client/types.ts';
 import type { PersistentVolumeClaim, Pod, StatefulSet } from '../../common/kinds.ts';
 import { controllerOf } from '../../common/owners.ts';
-import { sameStatus, writeStatus } from '../../common/writes.ts';
+import { ifFound, sameStatus, writeStatus } from '../../common/writes.ts';
 import { claimPods } from '../common/claim-pods.ts';
 import type { ControllerContext, ControllerDeps } from '../common/controller.ts';
 import { addOwnerIndex, ownedPods } from '../common/owner-index.ts';
@@ -29,7 +29,7 @@ import {
   setsOfClaim,
 } from './claims.ts';
 import { decideSteps, describeSet, mayShrink, type StatefulInputs } from './decide-statefulset.ts';
-import { ordinalOf, ownerOf, statefulPod } from './identity.ts';
+import { identityLabels, lacksIdentity, ordinalOf, ownerOf, statefulPod } from './identity.ts';
 
 /**
  * How long after a pod's deletion its successor of the same name may be created. `kubectl delete
@@ -123,7 +123,7 @@ class StatefulSetController implements PodOwnersWork<StatefulSet> {
       accepts: ({ metadata }) => ordinalOf(set, metadata.name) !== undefined,
     });
     if (set.metadata.deletionTimestamp !== undefined) return { kind: 'done' };
-    const newest = await currentRevision(client, owner, set.spec.template);
+    const { revision: newest, collisionCount } = await currentRevision(client, owner, set);
     const update = newest.metadata.name;
     const known = revisionsOf(client, owner).find(
       ({ metadata }) => metadata.name === set.status?.currentRevision,
@@ -136,6 +136,7 @@ class StatefulSetController implements PodOwnersWork<StatefulSet> {
       pods: await ownedPods(this.#context, set),
       current: known?.metadata.name ?? update,
       update,
+      collisionCount,
       nowMs,
     });
     const before = await inputs();
@@ -171,6 +172,7 @@ class StatefulSetController implements PodOwnersWork<StatefulSet> {
     await writeStatus(client, 'StatefulSet', set, status);
     if (failure) throw failure.error;
     await this.#deleteOldRevisions(await inputs());
+    await this.#restoreIdentities(await inputs());
     const waits = [...(againMs === undefined ? [] : [againMs]), ...(awayMs > 0 ? [awayMs] : [])];
     return waits.length === 0
       ? { kind: 'done' }
@@ -179,6 +181,18 @@ class StatefulSetController implements PodOwnersWork<StatefulSet> {
 
   async gone(key: ObjectKey): Promise<void> {
     this.#streaks.forget(key);
+  }
+
+  async #restoreIdentities({ set, pods }: StatefulInputs): Promise<void> {
+    for (const { metadata } of pods.filter(lacksIdentity)) {
+      const { namespace = '', name, uid, deletionTimestamp } = metadata;
+      const ordinal = ordinalOf(set, name);
+      if (ordinal === undefined || deletionTimestamp !== undefined) continue;
+      const body = { metadata: { uid, labels: identityLabels(set, ordinal) } };
+      await ifFound(
+        this.#context.client.patch('Pod', { namespace, name }, { type: 'merge', body }),
+      );
+    }
   }
 
   async #deleteOldRevisions({ set, pods, current, update }: StatefulInputs): Promise<void> {

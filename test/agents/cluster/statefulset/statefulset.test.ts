@@ -238,3 +238,80 @@ t.test('statefulset: a failed pod is created again with its name', async (t) => 
   });
   t.equal(cluster.list('Pod')[0]?.metadata.name, 'db-0');
 });
+
+t.test(
+  'statefulset: maxUnavailable is rounded down, and counts every unavailable pod',
+  async (t) => {
+    const { cluster, nodes, order, image, well } = await start(t, {
+      replicas: 5,
+      podManagementPolicy: 'Parallel',
+      updateStrategy: {
+        type: 'RollingUpdate',
+        rollingUpdate: { maxUnavailable: '50%', partition: 1 },
+      },
+    });
+    await cluster.until('five run', well(5));
+    const first = cluster.client.informer('Pod').get({ namespace: 'default', name: 'db-0' });
+    if (first === undefined) throw new Error('there is no db-0');
+    await nodes.setReady(first, false);
+    nodes.becomesReady = () => false;
+    await image('web:2');
+    await cluster.pass(1000);
+    t.strictSame(order.slice(5), ['-db-4', '+db-4']);
+  },
+);
+
+t.test('statefulset: created again after an orphaning deletion, it keeps its pods', async (t) => {
+  const { cluster, order, status, well } = await start(t, { replicas: 1 });
+  await cluster.until('it runs', well(1));
+  await cluster.lead('scheduler', 'statefulset', 'garbage-collector');
+  const { spec } = await cluster.client.get('StatefulSet', KEY);
+  await cluster.client.delete('StatefulSet', KEY, { propagationPolicy: 'Orphan' });
+  await cluster.until('it is gone', () => cluster.list('StatefulSet').length === 0);
+  await cluster.client.create('StatefulSet', { metadata: KEY, spec });
+  await cluster.pass(1000);
+  t.strictSame(order, ['+db-0']);
+  t.equal(cluster.list('ControllerRevision').length, 1);
+  t.match(status(), { collisionCount: 0, updatedReplicas: 1 });
+});
+
+t.test('statefulset: an orphaned copy of its revision replaces no pod', async (t) => {
+  const { cluster, order, change, well } = await start(t, { replicas: 1 });
+  await cluster.until('it runs', well(1));
+  const [own] = cluster.list('ControllerRevision');
+  const metadata = { namespace: 'default', name: 'db-earlier', labels: { app: 'db' } };
+  await cluster.client.create('ControllerRevision', { metadata, data: own?.data, revision: 7 });
+  await change({ revisionHistoryLimit: 5 });
+  await cluster.pass(1000);
+  t.strictSame(order, ['+db-0']);
+});
+
+t.test('statefulset: a revision has the change cause, and a taken name is counted', async (t) => {
+  const { cluster, status, image, well } = await start(t, { replicas: 1 });
+  await cluster.until('it runs', well(1));
+  const name = status()?.updateRevision ?? '';
+  await image('web:2');
+  await cluster.until('rolled out', () => status()?.currentRevision !== name);
+  const key = { namespace: 'default', name };
+  await cluster.client.delete('ControllerRevision', key);
+  await cluster.client.create('ControllerRevision', { metadata: key, data: { a: 1 }, revision: 1 });
+  const annotations = { 'kubernetes.io/change-cause': 'back' };
+  const body = { metadata: { annotations } };
+  await cluster.client.patch('StatefulSet', KEY, { type: 'merge', body });
+  await image('web:1');
+  await cluster.until('counted', () => status()?.collisionCount === 1, 1000);
+  const newest = { ...key, name: status()?.updateRevision ?? '' };
+  t.match(await cluster.client.get('ControllerRevision', newest), { metadata: { annotations } });
+});
+
+t.test('statefulset: a pod that has lost its name label gets it back', async (t) => {
+  const { cluster, order, well } = await start(t, { replicas: 1 });
+  await cluster.until('it runs', well(1));
+  const key = { namespace: 'default', name: 'db-0' };
+  const label = 'statefulset.kubernetes.io/pod-name';
+  const body = { metadata: { labels: { [label]: null } } };
+  await cluster.client.patch('Pod', key, { type: 'merge', body });
+  await cluster.pass(100);
+  t.equal((await cluster.client.get('Pod', key)).metadata.labels?.[label], 'db-0');
+  t.strictSame(order, ['+db-0']);
+});
