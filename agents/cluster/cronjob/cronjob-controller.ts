@@ -8,7 +8,7 @@ import { messageOf } from '../../../src/lib/errors.ts';
 import { collect, runInSharedBudget } from '../../../src/lib/event-loop/time-budget.ts';
 import { isoSeconds } from '../../../src/lib/iso-seconds.ts';
 import type { CronJob, CronJobStatus, Job } from '../../common/kinds.ts';
-import { byName, controllerOf } from '../../common/owners.ts';
+import { byName, controllerOf, isControlledBy } from '../../common/owners.ts';
 import { deleteIfPresent, getIfPresent, writeStatus } from '../../common/writes.ts';
 import { type ControllerContext, type ControllerDeps, controller } from '../common/controller.ts';
 import { addOwnerIndex, ownedBy } from '../common/owner-index.ts';
@@ -89,7 +89,8 @@ async function start({ client, events }: ControllerContext, cronJob: CronJob, jo
   } catch (error) {
     if (isAlreadyExists(error)) {
       const { namespace, name } = job.metadata;
-      return client.get('Job', { namespace, name });
+      const found = await client.get('Job', { namespace, name });
+      return isControlledBy(found, cronJob) ? found : undefined;
     }
     events.event(subject, 'Warning', 'FailedCreate', `Error creating job: ${messageOf(error)}`);
     throw error;

@@ -26,7 +26,9 @@ export type CronDecision = {
 /** Compares the schedule with the existing Jobs; `jobs` are those of this CronJob. */
 export function decideCron(cronJob: CronJob, jobs: readonly Job[], nowMs: number): CronDecision {
   const { spec } = cronJob;
-  const active = jobs.filter((job) => endOf(job) === undefined && !isLeaving(job));
+  // A Job from `kubectl create job --from` has the CronJob as its owner too, but is no run of it.
+  const started = new Set(cronJob.status?.active?.map(({ uid }) => uid));
+  const active = jobs.filter((job) => started.has(job.metadata.uid) && endOf(job) === undefined);
   const old = [
     ...jobsBeyondHistoryLimit(jobs, 'Complete', spec.successfulJobsHistoryLimit ?? 3),
     ...jobsBeyondHistoryLimit(jobs, 'Failed', spec.failedJobsHistoryLimit ?? 1),
@@ -51,7 +53,7 @@ export function decideCron(cronJob: CronJob, jobs: readonly Job[], nowMs: number
   // A run that waits for an active Job stays due, and the end of that Job triggers a reconcile.
   if (spec.concurrencyPolicy === 'Forbid' && active.length > 0) return again;
   const job = jobOf(cronJob, scheduledMs);
-  if (jobs.some(({ metadata }) => metadata.name === job.metadata.name)) return again;
+  if (active.some(({ metadata }) => metadata.name === job.metadata.name)) return again;
   const replaced = spec.concurrencyPolicy === 'Replace' ? active : [];
   return {
     ...again,
@@ -82,11 +84,24 @@ function jobOf(cronJob: CronJob, scheduledMs: number): Job {
       name: `${metadata.name}-${Math.floor(scheduledMs / MINUTE_MS)}`,
       namespace: metadata.namespace,
       labels: { ...template?.labels },
-      annotations: { ...template?.annotations, [SCHEDULED_AT]: isoSeconds(scheduledMs) },
+      annotations: {
+        ...template?.annotations,
+        [SCHEDULED_AT]: zonedTime(scheduledMs, spec.timeZone),
+      },
       ownerReferences: [controllerReference(cronJob, 'batch/v1', 'CronJob')],
     },
     spec: structuredClone(jobSpec),
   };
+}
+
+/** RFC 3339 with the offset of the time zone: `2026-01-01T11:05:00+01:00`. */
+function zonedTime(ms: number, timeZone: string | undefined): string {
+  if (timeZone === undefined) return isoSeconds(ms);
+  const text = new Intl.DateTimeFormat('en', { timeZone, timeZoneName: 'longOffset' }).format(ms);
+  const [offset = '', sign = '', hours = '0', minutes = '0'] =
+    /([+-])(\d\d):(\d\d)$/.exec(text) ?? [];
+  const offsetMs = (sign === '-' ? -1 : 1) * (Number(hours) * 60 + Number(minutes)) * MINUTE_MS;
+  return offsetMs === 0 ? isoSeconds(ms) : isoSeconds(ms + offsetMs).replace('Z', offset);
 }
 
 /** Finished Jobs with one outcome, oldest first, without the newest `limit`. */

@@ -18,7 +18,7 @@ function ofMinute(time: string, end?: 'Complete' | 'Failed'): Job {
   const conditions = end === undefined ? [] : [{ type: end, status: 'True' }];
   const name = `tick-${at(time) / 60_000}`;
   const startTime = `2026-01-01T${time}Z`;
-  return { metadata: { name }, spec: { template }, status: { startTime, conditions } };
+  return { metadata: { name, uid: time }, spec: { template }, status: { startTime, conditions } };
 }
 
 t.test('cronjob: a run starts on schedule, and of several missed ones the last', async (t) => {
@@ -38,7 +38,7 @@ t.test('cronjob: a run starts on schedule, and of several missed ones the last',
 t.test('cronjob: concurrencyPolicy Allow, Forbid and Replace', async (t) => {
   const running = [ofMinute('10:05:00')];
   const decide = (concurrencyPolicy: string) => {
-    const status = { lastScheduleTime: '2026-01-01T10:05:00Z' };
+    const status = { lastScheduleTime: '2026-01-01T10:05:00Z', active: [{ uid: '10:05:00' }] };
     return decideCron(cronJob({ concurrencyPolicy }, status), running, at('10:10:00'));
   };
   t.ok(decide('Allow').start);
@@ -46,6 +46,31 @@ t.test('cronjob: concurrencyPolicy Allow, Forbid and Replace', async (t) => {
   t.equal(decide('Forbid').start, undefined);
   t.ok(decide('Replace').start);
   t.same(decide('Replace').delete, running);
+});
+
+t.test('cronjob: a Job that was made by hand is neither waited for nor replaced', async (t) => {
+  const manual = [{ ...ofMinute('10:01:00'), metadata: { name: 'manual', uid: 'manual' } }];
+  for (const concurrencyPolicy of ['Forbid', 'Replace']) {
+    const decision = decideCron(cronJob({ concurrencyPolicy }), manual, at('10:05:00'));
+    t.match(decision, { start: Object, delete: { length: 0 }, active: { length: 0 } });
+  }
+});
+
+t.test('cronjob: a run whose Job is not in the status yet stays due', async (t) => {
+  const replacing = cronJob({ concurrencyPolicy: 'Replace' });
+  const decision = decideCron(replacing, [ofMinute('10:05:00')], at('10:05:01'));
+  t.match(decision, { start: { scheduledMs: at('10:05:00') }, delete: { length: 0 } });
+});
+
+t.test('cronjob: the scheduled time is annotated in the time zone of the CronJob', async (t) => {
+  const annotated = (timeZone?: string) =>
+    decideCron(cronJob({ timeZone }), [], at('10:05:00')).start?.job.metadata.annotations?.[
+      'batch.kubernetes.io/cronjob-scheduled-timestamp'
+    ];
+  t.equal(annotated(), '2026-01-01T10:05:00Z');
+  t.equal(annotated('Europe/London'), '2026-01-01T10:05:00Z');
+  t.equal(annotated('Asia/Tokyo'), '2026-01-01T19:05:00+09:00');
+  t.equal(annotated('America/St_Johns'), '2026-01-01T06:35:00-03:30');
 });
 
 t.test('cronjob: keeps three successful Jobs and one failed', async (t) => {
