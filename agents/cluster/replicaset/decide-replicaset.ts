@@ -8,6 +8,7 @@ import { isoSeconds } from '../../../src/lib/iso-seconds.ts';
 import { findCondition } from '../../../src/resources/common/conditions.ts';
 import type { Pod, ReplicaSet, ReplicaSetCondition, ReplicaSetStatus } from '../../common/kinds.ts';
 import { BURST_MAX } from '../common/batches.ts';
+import { compareRanks, progressRank, restartRank } from '../common/deletion-order.ts';
 import { isPodFinished, isPodReady, lastTransitionOf, msUntilAvailable } from '../common/pods.ts';
 
 export type ReplicaDecision =
@@ -74,31 +75,15 @@ export function* rankForDeletion(
 
 /** The lower rank is deleted first, element by element. */
 function rank(pod: Pod, perNode: ReadonlyMap<string, number>, nowMs: number): number[] {
-  const phases: Readonly<Record<string, number>> = { Pending: 0, Unknown: 1, Running: 2 };
-  const ready = isPodReady(pod);
-  const readySince = ready ? findCondition(pod, 'Ready')?.lastTransitionTime : undefined;
-  const restarts = Math.max(
-    0,
-    ...(pod.status?.containerStatuses ?? []).map((status) => status.restartCount),
-  );
+  const readySince = isPodReady(pod) ? findCondition(pod, 'Ready')?.lastTransitionTime : undefined;
   return [
-    pod.spec.nodeName ? 1 : 0,
-    phases[pod.status?.phase ?? 'Pending'] ?? 0,
-    ready ? 1 : 0,
+    ...progressRank(pod),
     deletionCost(pod),
     -(perNode.get(pod.spec.nodeName ?? '') ?? 0),
     ageRank(readySince, nowMs),
-    -restarts,
+    ...restartRank(pod),
     ageRank(pod.metadata.creationTimestamp ?? undefined, nowMs),
   ];
-}
-
-function compareRanks(a: readonly number[], b: readonly number[]): number {
-  for (let index = 0; index < a.length; index++) {
-    const difference = (a[index] ?? 0) - (b[index] ?? 0);
-    if (difference !== 0) return difference;
-  }
-  return 0;
 }
 
 /** Similar ages (by powers of two of milliseconds) rank alike: younger pods are deleted first. */

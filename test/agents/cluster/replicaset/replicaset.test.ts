@@ -62,6 +62,14 @@ t.test('replicaset: the least useful pods are deleted first', async (t) => {
   ]);
 });
 
+t.test('replicaset: restarts of a sidecar count for the order of deletion', async (t) => {
+  const calm = ranked('calm', { phase: 'Running' });
+  const restarts = [{ name: 'proxy', image: '', imageID: '', ready: true, restartCount: 2 }];
+  const shaky = ranked('shaky', { phase: 'Running', initContainerStatuses: restarts });
+  shaky.spec.initContainers = [{ name: 'proxy', restartPolicy: 'Always' }];
+  t.equal(atOnce(rankForDeletion([calm, shaky], new Map(), NOW))[0], shaky);
+});
+
 t.test('replicaset: creates pods in growing batches', async (t) => {
   t.same(slowStartBatches(0), []);
   t.same(slowStartBatches(1), [1]);
