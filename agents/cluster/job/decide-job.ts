@@ -6,14 +6,15 @@
 
 import { backoffMs } from '../../../src/lib/backoff.ts';
 import { isoSeconds } from '../../../src/lib/iso-seconds.ts';
-import { isConditionTrue } from '../../../src/resources/common/conditions.ts';
+import { findCondition, isConditionTrue } from '../../../src/resources/common/conditions.ts';
 import type { Job, JobCondition, JobStatus, Pod } from '../../common/kinds.ts';
 import { pastMs, sinceMs } from '../../common/times.ts';
 import { BURST_MAX } from '../common/batches.ts';
+import { compareRanks, progressRank, restartRank } from '../common/deletion-order.ts';
 import { isPodReady } from '../common/pods.ts';
 import { type Count, countedStatus, countPods } from './count.ts';
 import { failuresAfter, podsToReplace, triesBefore } from './index-retries.ts';
-import { endedMs, indexIn, isDiscarded, isOver, jobPod, lacksIndex } from './job-pod.ts';
+import { endedMs, indexIn, isDiscarded, isOver, isTracked, jobPod, lacksIndex } from './job-pod.ts';
 import { deadlineOf, decideOutcome } from './outcome.ts';
 
 export type JobDecision = {
@@ -34,6 +35,11 @@ export type JobDecision = {
 /** Backoff after the first failure; it doubles with each further one in a row. */
 const BACKOFF = { initialMs: 10_000, maxMs: 600_000 };
 
+/** True once the Job has its final condition. It then adopts, creates and deletes no pod. */
+export function isJobFinished(job: Job): boolean {
+  return isConditionTrue(job, 'Complete') || isConditionTrue(job, 'Failed');
+}
+
 /** Compares the Job's pods with its spec. */
 export function decideJob(job: Job, pods: readonly Pod[], nowMs: number): JobDecision {
   const count = countPods(job, pods);
@@ -41,13 +47,13 @@ export function decideJob(job: Job, pods: readonly Pod[], nowMs: number): JobDec
   const active = alive.filter(({ metadata }) => metadata.deletionTimestamp === undefined);
   const terminating = alive.length - active.length;
   const base = { create: [], delete: [], discard: [], release: count.release, expired: false };
-  if (isConditionTrue(job, 'Complete') || isConditionTrue(job, 'Failed')) {
+  if (isJobFinished(job)) {
     const leftMs = keptMs(job, nowMs);
     const status = job.status ?? {};
     const againMs = leftMs === undefined || leftMs <= 0 ? undefined : leftMs;
     return {
       ...base,
-      delete: active,
+      release: pods.filter(isTracked),
       status,
       againMs,
       expired: leftMs !== undefined && leftMs <= 0,
@@ -166,7 +172,7 @@ function manage(job: Job, count: Count, observed: Observed): Work {
   const open =
     completions === undefined ? parallelism : completions - done - count.failedIndexes.size;
   const drained = completions === undefined && done > 0;
-  const wanted = drained ? Math.min(active.length, parallelism) : Math.min(parallelism, open);
+  const wanted = drained ? active.length : Math.min(parallelism, open);
   const surplus = surplusOf(job, active, wanted);
   if (surplus.length > 0) return { create: [], delete: surplus, waitMs: undefined };
   const present = podReplacementPolicy === 'Failed' ? alive : active;
@@ -191,11 +197,12 @@ function manage(job: Job, count: Count, observed: Observed): Work {
 
 /**
  * The active pods to stop: in an Indexed Job those without an index of their own, and then those
- * beyond `wanted`. Ready pods are kept first.
+ * beyond `wanted`. The pods that have come furthest are kept.
  */
 function surplusOf(job: Job, active: readonly Pod[], wanted: number): Pod[] {
   const indexed = job.spec.completionMode === 'Indexed';
-  const ranked = [...active.filter((pod) => !isPodReady(pod)), ...active.filter(isPodReady)];
+  const ranked =
+    active.length > wanted || hasRivals(job, active) ? byProgress(active) : [...active];
   const kept = new Set<number | Pod>();
   return ranked.reverse().filter((pod) => {
     const slot = indexed ? indexIn(job, pod) : pod;
@@ -203,6 +210,28 @@ function surplusOf(job: Job, active: readonly Pod[], wanted: number): Pod[] {
     kept.add(slot);
     return false;
   });
+}
+
+/** True if several pods of an Indexed Job have the same index. */
+function hasRivals(job: Job, active: readonly Pod[]): boolean {
+  if (job.spec.completionMode !== 'Indexed') return false;
+  return new Set(active.map((pod) => indexIn(job, pod))).size < active.length;
+}
+
+/** Pods in the order of deletion: the pod that has made the least progress comes first. */
+function byProgress(pods: readonly Pod[]): Pod[] {
+  const youth = (time: string | null | undefined) =>
+    -(Date.parse(time ?? '') || Number.MAX_SAFE_INTEGER);
+  const rankOf = (pod: Pod) => [
+    ...progressRank(pod),
+    youth(isPodReady(pod) ? findCondition(pod, 'Ready')?.lastTransitionTime : undefined),
+    ...restartRank(pod),
+    youth(pod.metadata.creationTimestamp),
+  ];
+  return pods
+    .map((pod) => ({ pod, rank: rankOf(pod) }))
+    .sort((a, b) => compareRanks(a.rank, b.rank))
+    .map(({ pod }) => pod);
 }
 
 function* freeIndexes(job: Job, count: Count, present: readonly Pod[]): Generator<number> {
@@ -241,6 +270,8 @@ function keptMs(job: Job, nowMs: number): number | undefined {
   const { spec, status } = job;
   const { ttlSecondsAfterFinished: seconds } = spec;
   if (seconds === undefined) return undefined;
-  const end = status?.conditions?.find(({ type }) => type === 'Complete' || type === 'Failed');
+  const end = status?.conditions?.find(
+    (one) => (one.type === 'Complete' || one.type === 'Failed') && one.status === 'True',
+  );
   return sinceMs(job, end?.lastTransitionTime, nowMs) + seconds * 1000 - nowMs;
 }

@@ -16,7 +16,7 @@ import type { PodKeeper } from '../common/pod-keeper.ts';
 import { ownersOf, type PodOwnersWork, podOwnersController } from '../common/pod-owners.ts';
 import { isPodActive } from '../common/pods.ts';
 import { selecting } from '../common/selector-index.ts';
-import { decideJob } from './decide-job.ts';
+import { decideJob, isJobFinished } from './decide-job.ts';
 import { isTracked, jobNameOf, ownerOf, TRACKING } from './job-pod.ts';
 
 /** The value of `managedBy` for Jobs of this controller, if it is set. */
@@ -72,7 +72,8 @@ class JobController implements PodOwnersWork<Job> {
     const { selector } = job.spec;
     // A Job with another `managedBy` is ignored.
     const isOurs = !isManagedElsewhere(job);
-    if (isOurs && selector)
+    const isOpen = !isJobFinished(job);
+    if (isOurs && isOpen && selector)
       await claimPods(this.#context, owner, { selector, finalizer: TRACKING });
     const { namespace = '', name } = job.metadata;
     await this.#releaseStrays({ namespace, name }, job);
@@ -84,9 +85,9 @@ class JobController implements PodOwnersWork<Job> {
     // refused, it would gain and lose the finalizer in an endless loop.
     const unwanted = new Set(steps.discard);
     const adopted = pods.filter((pod) => isPodActive(pod) && !isTracked(pod) && !unwanted.has(pod));
-    await inBatches(adopted, (pod) => this.#setTracked(pod, true));
+    if (isOpen) await inBatches(adopted, (pod) => this.#setTracked(pod, true));
     if (steps.expired) {
-      await deleteIfPresent(client, 'Job', job, { propagationPolicy: 'Background' });
+      await deleteIfPresent(client, 'Job', job, { propagationPolicy: 'Foreground' });
       return { kind: 'done' };
     }
     // The status is written before the finalizer is removed, and that happens before the pod is

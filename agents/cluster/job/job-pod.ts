@@ -41,10 +41,11 @@ export function jobPod(job: Job, index?: number, failures?: Failures): Pod {
     ...(isPerIndex ? { [INDEX_FAILURES]: String(counted) } : {}),
     ...(ignored > 0 ? { [INDEX_IGNORED_FAILURES]: String(ignored) } : {}),
   };
-  spec.hostname ??= `${job.metadata.name}-${text}`;
+  spec.hostname = `${job.metadata.name}-${text}`;
   for (const container of [...spec.containers, ...(spec.initContainers ?? [])]) {
-    const others = (container.env ?? []).filter(({ name }) => name !== 'JOB_COMPLETION_INDEX');
-    container.env = [...others, { name: 'JOB_COMPLETION_INDEX', value: text }];
+    const { env = [] } = container;
+    if (env.some(({ name }) => name === 'JOB_COMPLETION_INDEX')) continue;
+    container.env = [...env, { name: 'JOB_COMPLETION_INDEX', value: text }];
   }
   return pod;
 }
@@ -91,13 +92,12 @@ export function isDiscarded(pod: Pod): boolean {
 }
 
 /**
- * True for a pod that is over and has not succeeded. With backoffLimitPerIndex, if pods are
- * replaced while they still terminate, a pod counts as failed as soon as it is deleted, because its
- * replacement's annotations must already include that failure.
+ * True for a pod that is over and has not succeeded. If pods are replaced while they still
+ * terminate, a pod counts as failed as soon as it is deleted, whatever its exit code will be.
  */
 export function hasFailed({ spec }: Job, pod: Pod): boolean {
   if (pod.status?.phase === 'Succeeded') return false;
-  const isEarly = spec.backoffLimitPerIndex !== undefined && spec.podReplacementPolicy !== 'Failed';
+  const isEarly = spec.podReplacementPolicy !== 'Failed';
   return isOver(pod) || (isEarly && pod.metadata.deletionTimestamp !== undefined);
 }
 

@@ -39,13 +39,14 @@ export function decideOutcome(
 }
 
 /**
- * The end of activeDeadlineSeconds, in milliseconds; undefined if the Job has not started or has no
- * deadline.
+ * The end of activeDeadlineSeconds, in milliseconds; undefined if the Job has not started, is
+ * suspended or has no deadline.
  */
 export function deadlineOf(job: Job, nowMs: number): number | undefined {
   const { spec, status } = job;
   const { activeDeadlineSeconds: seconds } = spec;
-  if (seconds === undefined || status?.startTime === undefined) return undefined;
+  if (seconds === undefined || spec.suspend === true || status?.startTime === undefined)
+    return undefined;
   return deadlineStartMs(job, status.startTime, nowMs) + Number(seconds) * 1000;
 }
 
@@ -65,6 +66,9 @@ function indexedOutcome({ spec }: Job, count: Count): Outcome {
     const message = 'Job has exceeded the specified maximal number of failed indexes';
     return failed('MaxFailedIndexesExceeded', message);
   }
+  if (failedIndexes.size > 0 && completedIndexes.size + failedIndexes.size >= completions) {
+    return failed('FailedIndexes', 'Job has failed indexes');
+  }
   const enough = (successPolicy?.rules ?? []).findIndex(({ succeededCount, succeededIndexes }) => {
     const named =
       succeededIndexes === undefined ? undefined : new IndexSet(succeededIndexes, completions);
@@ -77,8 +81,7 @@ function indexedOutcome({ spec }: Job, count: Count): Outcome {
   if (completedIndexes.size >= completions) {
     return succeededBecause(DONE, 'Reached expected number of succeeded pods');
   }
-  if (completedIndexes.size + failedIndexes.size < completions) return OPEN;
-  return failed('FailedIndexes', 'Job has failed indexes');
+  return OPEN;
 }
 
 /** Container restarts inside a pod count towards backoffLimit as well. */

@@ -121,6 +121,9 @@ t.test('job: suspend, resume, activeDeadlineSeconds and ttlSecondsAfterFinished'
   t.equal(cluster.list('Pod').length, 0);
   await cluster.client.patch('Job', KEY, { type: 'merge', body: { spec: { suspend: false } } });
   await cluster.until('complete', ended(cluster, 'Complete'));
+  await cluster.until('expired', () => found(cluster)?.metadata.deletionTimestamp !== undefined);
+  t.strictSame(found(cluster)?.metadata.finalizers, ['foregroundDeletion'], 'its pods go first');
+  await cluster.lead('scheduler', 'job', 'garbage-collector');
   await cluster.until('gone', () => found(cluster) === undefined);
   const late = { ...job({ activeDeadlineSeconds: 1, completions: 100 }) };
   await cluster.client.create('Job', late);
