@@ -32,6 +32,7 @@ import {
 } from './decide-autoscaler.ts';
 import type { PodFigures } from './measure.ts';
 import { NamespaceShares } from './namespace-shares.ts';
+import { type Selector, TargetSelectors } from './target-selectors.ts';
 
 const NAME = 'autoscaler';
 const ACCOUNT = 'horizontal-pod-autoscaler';
@@ -69,6 +70,7 @@ class Autoscaler {
   readonly #usage: ClusterUsage;
   readonly #custom: CustomMetrics;
   readonly #histories = new Map<string, History>();
+  readonly #selectors = new TargetSelectors();
   #shared: { readonly askedMs: number; readonly figures: ReturnType<ClusterUsage> } | undefined;
 
   constructor(context: ControllerContext, usage: ClusterUsage, custom: CustomMetrics) {
@@ -112,6 +114,7 @@ class Autoscaler {
     const autoscaler = this.#context.client.informer(KIND).get(parseKey(key));
     if (autoscaler === undefined || autoscaler.metadata.deletionTimestamp !== undefined) {
       this.#histories.delete(key);
+      this.#selectors.delete(key);
       return { kind: 'done' };
     }
     await this.#evaluate(key, autoscaler);
@@ -127,6 +130,7 @@ class Autoscaler {
     try {
       scale = await readScale(client, target);
     } catch (error) {
+      this.#selectors.delete(key);
       const text = messageOf(error);
       events.event(subject, 'Warning', 'FailedGetScale', text);
       const message = `the HPA controller was unable to get the target's current scale: ${text}`;
@@ -136,8 +140,10 @@ class Autoscaler {
       );
       return;
     }
-    const pods = await podsOf(this.#context, namespace, scale.status?.selector);
-    if (pods === undefined) {
+    const selectorText = scale.status?.selector ?? '';
+    const parsed = parseLabelSelector(selectorText);
+    if (selectorText === '' || parsed.kind !== 'ok') {
+      this.#selectors.delete(key);
       const message = "the HPA target's scale is missing a selector";
       events.event(subject, 'Warning', 'SelectorRequired', message);
       await this.#fail(
@@ -146,7 +152,10 @@ class Autoscaler {
       );
       return;
     }
-    const metrics = await this.#readMetrics(autoscaler, scale.status?.selector ?? '');
+    this.#selectors.set(key, parsed.selector);
+    const pods = await podsOf(this.#context, namespace, parsed.selector);
+    const metrics = await this.#readMetrics(autoscaler, selectorText);
+    const rivals = await runInSharedBudget(this.#context, this.#selectors.rivalsOf(key, pods));
     // Queries take seconds, in which somebody may have scaled the target, to zero for instance.
     if (metrics.fetched.some((one) => one !== undefined)) scale = await readScale(client, target);
     const decision = decideSize({
@@ -154,6 +163,7 @@ class Autoscaler {
       wanted: scale.spec.replicas ?? 0,
       present: scale.status?.replicas ?? 0,
       pods,
+      rivals,
       ...metrics,
       history: this.#histories.get(key) ?? NO_HISTORY,
       nowMs: clock.nowMs(),
@@ -255,15 +265,12 @@ async function writeScale(client: Client, { kind, key }: ScaleTarget, replicas: 
   await client.patch(kind, key, patch, { subresource: 'scale' });
 }
 
-/** The pods that match the selector `text`. Undefined if the selector is empty or invalid. */
+/** The pods that match `selector`. */
 async function podsOf(
   context: ControllerContext,
   namespace: string,
-  text = '',
-): Promise<readonly Pod[] | undefined> {
-  const parsed = parseLabelSelector(text);
-  if (text === '' || parsed.kind !== 'ok') return undefined;
-  const { selector } = parsed;
+  selector: Selector,
+): Promise<readonly Pod[]> {
   const pods = context.client.informer('Pod');
   addLabelIndex(pods);
   await pods.whenIndexed(context.signal);

@@ -22,6 +22,8 @@ export type AutoscalerInputs = Omit<Measured, 'replicas' | 'behavior'> & {
   /** Answers of the metrics APIs, in the order of spec.metrics; undefined for CPU and memory. */
   readonly fetched: readonly (Fetched | undefined)[];
   readonly history: History;
+  /** Names of the other autoscalers that select one of the pods. Default: none. */
+  readonly rivals?: readonly string[];
 };
 
 export type AutoscalerDecision = {
@@ -65,7 +67,14 @@ export function decideSize(inputs: AutoscalerInputs): AutoscalerDecision {
       READABLE,
     ]);
   }
-  return decideByMetrics(inputs);
+  const { rivals = [] } = inputs;
+  if (rivals.length === 0) return decideByMetrics(inputs);
+  const message = `the target's pods are controlled by multiple HPAs, also by ${rivals.join(', ')}: keep one of them`;
+  const ambiguous = conditionUpdate('ScalingActive', false, 'AmbiguousSelector', message);
+  return {
+    ...decideStatus(inputs, wanted, [READABLE, ambiguous]),
+    failures: [{ reason: 'AmbiguousSelector', message }],
+  };
 }
 
 function decideByMetrics(inputs: AutoscalerInputs): AutoscalerDecision {
@@ -160,7 +169,7 @@ export function conditionUpdate(
 type CurrentMetrics = HorizontalPodAutoscalerStatus['currentMetrics'];
 
 function decideStatus(
-  { autoscaler, wanted, present, history, nowMs }: AutoscalerInputs,
+  { autoscaler, wanted, history, nowMs }: AutoscalerInputs,
   desiredReplicas: number,
   conditions: readonly ConditionUpdate[],
   currentMetrics: CurrentMetrics = autoscaler.status?.currentMetrics,
@@ -169,7 +178,7 @@ function decideStatus(
   const updates = [...conditions, ...zeroCondition(autoscaler, wanted, desiredReplicas)];
   const { generation } = autoscaler.metadata;
   const status = {
-    currentReplicas: present,
+    currentReplicas: wanted,
     desiredReplicas,
     ...(lastScaleTime === undefined ? {} : { lastScaleTime }),
     ...(generation === undefined ? {} : { observedGeneration: generation }),

@@ -9,7 +9,7 @@ import { type PodFigures, propose } from '../../../../agents/cluster/autoscaler/
 import type { HorizontalPodAutoscaler, MetricSpec, Pod } from '../../../../agents/common/kinds.ts';
 import type { CustomMetrics, NodeUsage } from '../../../../src/contracts/usage.ts';
 import { deployment } from '../objects.ts';
-import { FakeNodes, node, TestCluster } from '../support.ts';
+import { FakeNodes, node, pod, TestCluster } from '../support.ts';
 
 const NOW = Date.parse('2026-01-01T12:00:00Z');
 const LONG_AGO = '2026-01-01T11:00:00Z';
@@ -290,4 +290,31 @@ t.test('autoscaler: hanging metrics delay only their own namespace', async (t) =
   t.same([evaluated(), hanging], [1, 8]);
   answer.resolve();
   await cluster.until('the waiting ones are evaluated', () => evaluated() === 33, 5000);
+});
+
+t.test('autoscaler: two for the same pods report that, until one is deleted', async (t) => {
+  const customMetrics = async () => [{ name: '', milli: 2000 }];
+  const cluster = await TestCluster.start({ agents: { usage: async () => [], customMetrics } });
+  t.teardown(() => cluster.stop());
+  const { client } = cluster;
+  await client.create('Deployment', deployment('web', { replicas: 2 }));
+  await client.create('Pod', pod('web', {}, { app: 'web' }));
+  const external = {
+    metric: { name: 'jobs' },
+    target: { type: 'AverageValue', averageValue: '1' },
+  };
+  const scaleTargetRef = { apiVersion: 'apps/v1', kind: 'Deployment', name: 'web' };
+  const spec = { scaleTargetRef, maxReplicas: 3, metrics: [{ type: 'External', external }] };
+  const keyOf = (name: string) => ({ namespace: 'default', name });
+  await cluster.lead('autoscaler');
+  for (const name of ['a', 'b']) {
+    await client.create('HorizontalPodAutoscaler', { metadata: keyOf(name), spec });
+    await cluster.pass(100);
+  }
+  const second = () => client.informer('HorizontalPodAutoscaler').get(keyOf('b'));
+  const active = () => second()?.status?.conditions?.find(({ type }) => type === 'ScalingActive');
+  t.match(active(), { status: 'False', reason: 'AmbiguousSelector', message: /also by a/ });
+  t.equal(second()?.status?.currentReplicas, 2, 'spec.replicas of the target');
+  await client.delete('HorizontalPodAutoscaler', keyOf('a'));
+  await cluster.until('it works', () => active()?.status === 'True');
 });
