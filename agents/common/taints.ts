@@ -33,14 +33,15 @@ export function firstUntolerated(
   );
 }
 
-/** The seconds for which the pod tolerates `taint`; undefined: for ever. */
+/**
+ * The seconds for which the pod tolerates `taint`; undefined: for ever. The first toleration that
+ * matches decides.
+ */
 export function toleratedSeconds(pod: Pod, taint: Taint, byDefault: number): number | undefined {
-  const covering = (pod.spec.tolerations ?? []).filter((toleration) =>
-    tolerates(toleration, taint),
-  );
-  if (covering.length === 0) {
+  const first = pod.spec.tolerations?.find((toleration) => tolerates(toleration, taint));
+  if (first === undefined) {
     return taint.key === TAINT_NOT_READY || taint.key === TAINT_UNREACHABLE ? byDefault : 0;
   }
-  const limits = covering.flatMap(({ tolerationSeconds }) => tolerationSeconds ?? []);
-  return limits.length === 0 ? undefined : Math.max(0, Math.min(...limits.map(Number)));
+  const { tolerationSeconds } = first;
+  return tolerationSeconds === undefined ? undefined : Math.max(0, Number(tolerationSeconds));
 }

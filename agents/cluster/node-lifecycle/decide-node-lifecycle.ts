@@ -261,11 +261,11 @@ export function restartGraceLeftMs(node: Node, nowMs: number): number {
 }
 
 /**
- * Whether and when `pod` is evicted from a node with `taints`. The shortest tolerationSeconds of
- * the matching tolerations counts, from the taint's timeAdded. A pod without a toleration for
- * not-ready and unreachable gets `defaultTolerationSeconds`. An unreachable node cannot confirm the
- * termination: the pod is deleted with grace period 0, unless it `mustEnd`. Then it stays
- * Terminating until the node is back, or has the out-of-service taint.
+ * Whether and when `pod` is evicted from a node with `taints`. For each taint the first matching
+ * toleration counts, from the taint's timeAdded. A pod without a toleration for not-ready and
+ * unreachable gets `defaultTolerationSeconds`. An unreachable node cannot confirm the termination:
+ * the pod is deleted with grace period 0, unless it `mustEnd`. Then it stays Terminating
+ * until the node is back, or has the out-of-service taint.
  */
 export function decideEviction(
   pod: Pod,

@@ -159,6 +159,7 @@ t.test('node lifecycle: which pods a taint evicts, and when', async (t) => {
     ['a mild taint', pod('p'), [{ ...custom, effect: 'NoSchedule' }], { kind: 'stays' }],
     ['not tolerated', pod('p'), [custom], { kind: 'leaves', inMs: 0, force: false }],
     ['tolerated for ever', tolerating(forever), [custom], { kind: 'stays' }],
+    ['the first match decides', tolerating(forever, brief), [custom], { kind: 'stays' }],
     ['tolerated for a while', tolerating(brief, forever), [custom], { inMs: 8000 }],
     ['silence, by default', pod('p'), [unreachable], { kind: 'leaves', inMs: 3000, force: true }],
     ['on its way from a live node', leaving, [custom], { kind: 'stays' }],
