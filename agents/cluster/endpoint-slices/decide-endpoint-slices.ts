@@ -50,6 +50,7 @@ export type SliceInputs = {
   readonly pods: Iterable<Pod>;
   /** The Service's existing slices that this controller manages. */
   readonly present: readonly EndpointSlice[];
+  readonly hasNode: (node: string) => boolean;
   readonly zoneOf: (node: string) => string | undefined;
   /** Called only for `topology-mode: Auto`. */
   readonly nodes: () => readonly Node[];
@@ -114,6 +115,9 @@ function* groupEndpoints(
   for (const pod of pods) {
     yield;
     if (!selects(service, pod)) continue;
+    // A pod outlives its deleted Node until it is collected, and its address may be reused.
+    const isStranded = !inputs.hasNode(pod.spec.nodeName ?? '');
+    if (isStranded && !service.spec.publishNotReadyAddresses) continue;
     for (const [family, groups] of byFamily) {
       const ip = addressOf(pod, family);
       if (ip === undefined || !hasEndpoint(pod, true)) continue;

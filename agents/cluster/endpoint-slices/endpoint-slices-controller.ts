@@ -18,6 +18,7 @@ import {
 } from '../common/endpoint-pods.ts';
 import { paced } from '../common/pacing.ts';
 import { addNodeIndex, podsOn } from '../common/pod-index.ts';
+import { withTriggerTime } from '../common/trigger-time.ts';
 import {
   CONTROLLER,
   decideSlices,
@@ -109,13 +110,24 @@ async function reconcile(
     service,
     pods: candidatesOf(client, service),
     present,
+    hasNode: (name) => client.informer('Node').get({ name }) !== undefined,
     zoneOf: (name) => zoneOfNode(client.informer('Node').get({ name })),
     nodes: () => client.informer('Node').list(),
   });
   const decision = await runInSharedBudget(context, steps);
+  const byName = Map.groupBy(present, ({ metadata }) => metadata.name);
+  const stamp = (next: EndpointSlice) => {
+    const before = present.length === 0 ? undefined : (byName.get(next.metadata.name) ?? []);
+    const change = { service, before, next };
+    return runInSharedBudget(context, withTriggerTime(client.informer('Pod'), change));
+  };
   // Create before delete, so that endpoints that move between slices are never missing.
-  await inBatches(decision.create, (slice) => client.create('EndpointSlice', slice));
-  await inBatches(decision.update, (slice) => client.update('EndpointSlice', slice));
+  await inBatches(decision.create, async (slice) =>
+    client.create('EndpointSlice', await stamp(slice)),
+  );
+  await inBatches(decision.update, async (slice) =>
+    client.update('EndpointSlice', await stamp(slice)),
+  );
   await inBatches(decision.delete, remove);
   const problems = decision.hintProblems.join('; ');
   if (isTopologyAuto(service) && reported.get(key) !== problems) {

@@ -14,6 +14,7 @@ import {
   serviceWatch,
 } from '../common/endpoint-pods.ts';
 import { paced } from '../common/pacing.ts';
+import { withTriggerTime } from '../common/trigger-time.ts';
 import { decideEndpoints, decideWrite, isOurs } from './decide-endpoints.ts';
 
 const NAME = 'endpoints';
@@ -56,7 +57,9 @@ async function reconcile(context: ControllerContext, key: string): Promise<Recon
   const steps = decideEndpoints(service, candidatesOf(client, service));
   const next = decideWrite(present, await runInSharedBudget(context, steps));
   if (!next) return { kind: 'done' };
-  if (present) await client.update('Endpoints', next);
-  else await client.create('Endpoints', next);
+  const change = { service, before: present && [present], next };
+  const stamped = await runInSharedBudget(context, withTriggerTime(client.informer('Pod'), change));
+  if (present) await client.update('Endpoints', stamped);
+  else await client.create('Endpoints', stamped);
   return { kind: 'done' };
 }

@@ -88,7 +88,14 @@ t.test('endpoints: a headless Service needs no ports', async (t) => {
 
 function slicesOf(wanted: Service, pods: readonly Pod[], present: readonly EndpointSlice[] = []) {
   return atOnce(
-    decideSlices({ service: wanted, pods, present, zoneOf: () => 'z1', nodes: () => [] }),
+    decideSlices({
+      service: wanted,
+      pods,
+      present,
+      hasNode: () => true,
+      zoneOf: () => 'z1',
+      nodes: () => [],
+    }),
   );
 }
 
@@ -186,6 +193,46 @@ t.test('endpoints: follow pods within milliseconds', async (t) => {
     return cluster.list('EndpointSlice').length === 1 && cluster.list('Endpoints').length === 1;
   });
   t.equal(cluster.list('Endpoints')[0]?.metadata.name, 'kubernetes', 'others stay');
+});
+
+t.test('endpoints: the trigger time is that of the change which caused the write', async (t) => {
+  const { cluster, nodes } = await start(t);
+  const { metadata } = await cluster.client.create('Service', service('web', 'web'));
+  const times = () =>
+    [...cluster.list('Endpoints'), ...cluster.list('EndpointSlice')]
+      .filter((one) => one.metadata.name.startsWith('web'))
+      .map((one) => one.metadata.annotations?.['endpoints.kubernetes.io/last-change-trigger-time']);
+  await cluster.pass(2000);
+  t.strictSame(times(), [metadata.creationTimestamp, metadata.creationTimestamp]);
+  await cluster.client.create('Deployment', deployment('web', { replicas: 2 }));
+  await cluster.until('two serve', () => serving(cluster) === 2 && slicesServing(cluster) === 2);
+  await cluster.pass(2000);
+  const [first] = cluster.list('Pod');
+  if (!first) return t.fail('there are pods');
+  const now = `${new Date(cluster.clock.nowMs()).toISOString().slice(0, 19)}Z`;
+  await nodes.setReady(first, false);
+  await cluster.pass(100);
+  t.strictSame(times(), [now, now]);
+  await cluster.client.patch('Service', KEY, {
+    type: 'merge',
+    body: { metadata: { labels: { a: 'b' } } },
+  });
+  await cluster.pass(100);
+  t.strictSame(times(), [undefined, undefined]);
+});
+
+t.test('endpoint slices: the pods of a missing Node are left out', async (t) => {
+  const { cluster, nodes } = await start(t);
+  await cluster.client.create('Service', service('web', 'web'));
+  await cluster.client.create('Deployment', deployment('web', { replicas: 1 }));
+  await cluster.until('it serves', () => slicesServing(cluster) === 1);
+  const name = cluster.list('Pod')[0]?.spec.nodeName ?? '';
+  await cluster.client.delete('Node', { name });
+  await cluster.pass(100);
+  t.equal(slicesServing(cluster), 0);
+  await nodes.register(node(name));
+  await cluster.pass(100);
+  t.equal(slicesServing(cluster), 1);
 });
 
 t.test('endpoints: manual changes are reverted', async (t) => {
