@@ -10,11 +10,15 @@ import type {
   Service,
 } from '../../common/kinds.ts';
 import { controllerReference } from '../../common/owners.ts';
+import { TRIGGER_TIME } from '../common/trigger-time.ts';
 
 export const SERVICE_LABEL = 'kubernetes.io/service-name';
 export const MANAGED_BY_LABEL = 'endpointslice.kubernetes.io/managed-by';
 export const CONTROLLER = 'endpointslicemirroring-controller.k8s.io';
 const SKIP_LABEL = 'endpointslice.kubernetes.io/skip-mirror';
+const LEADER_ANNOTATION = 'control-plane.alpha.kubernetes.io/leader';
+/** Annotations that describe the Endpoints object itself. */
+const UNMIRRORED = [TRIGGER_TIME, 'kubectl.kubernetes.io/last-applied-configuration'];
 
 /** Maximum of mirrored addresses per subset. */
 const ADDRESSES_MAX = 1000;
@@ -22,6 +26,7 @@ const ADDRESSES_MAX = 1000;
 /** True for Endpoints that no other controller mirrors: those of a Service without a selector. */
 export function isMirrored(endpoints: Endpoints, service: Service | undefined): boolean {
   if (!service || endpoints.metadata.labels?.[SKIP_LABEL] === 'true') return false;
+  if (endpoints.metadata.annotations?.[LEADER_ANNOTATION] !== undefined) return false;
   const { selector, type } = service.spec;
   const selects = selector !== undefined && Object.keys(selector).length > 0;
   return !selects && type !== 'ExternalName';
@@ -51,7 +56,8 @@ function sliceOf(
   endpoints: Endpoints,
   { subset, index, addressType, mirrored }: Part,
 ): EndpointSlice {
-  const { name, namespace, labels } = endpoints.metadata;
+  const { name, namespace, labels, annotations = {} } = endpoints.metadata;
+  const copied = Object.entries(annotations).filter(([key]) => !UNMIRRORED.includes(key));
   const suffix = `${index}-${addressType.toLowerCase()}`;
   return {
     apiVersion: 'discovery.k8s.io/v1',
@@ -62,6 +68,7 @@ function sliceOf(
       name: `${name}-mirror-${suffix}`,
       ...(namespace === undefined ? {} : { namespace }),
       labels: { ...labels, [SERVICE_LABEL]: name, [MANAGED_BY_LABEL]: CONTROLLER },
+      ...(copied.length === 0 ? {} : { annotations: Object.fromEntries(copied) }),
       ownerReferences: [controllerReference(endpoints, 'v1', 'Endpoints')],
     },
     addressType,

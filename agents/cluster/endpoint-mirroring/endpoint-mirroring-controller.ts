@@ -52,8 +52,8 @@ async function reconcile(client: Client, key: string): Promise<ReconcileResult> 
     const known = present.find(({ metadata }) => metadata.name === slice.metadata.name);
     if (!known) await client.create('EndpointSlice', slice);
     else if (!sameStatus(comparedFields(known), comparedFields(slice))) {
-      const { labels = {}, ownerReferences = [] } = slice.metadata;
-      const metadata = { ...known.metadata, labels, ownerReferences };
+      const { labels = {}, annotations = {}, ownerReferences = [] } = slice.metadata;
+      const metadata = { ...known.metadata, labels, annotations, ownerReferences };
       await client.update('EndpointSlice', { ...slice, metadata });
     }
   }
@@ -65,7 +65,13 @@ async function reconcile(client: Client, key: string): Promise<ReconcileResult> 
 }
 
 function comparedFields({ metadata, endpoints, ports }: EndpointSlice): unknown {
-  return [metadata.labels, metadata.ownerReferences, endpoints ?? [], ports ?? []];
+  return [
+    metadata.labels,
+    metadata.annotations ?? {},
+    metadata.ownerReferences,
+    endpoints ?? [],
+    ports ?? [],
+  ];
 }
 
 function mirroredKeys({ metadata }: EndpointSlice): readonly string[] {

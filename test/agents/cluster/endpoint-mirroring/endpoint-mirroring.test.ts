@@ -14,7 +14,8 @@ t.test('endpoint mirroring: follows manually created Endpoints until their delet
   const subsets = [
     { addresses: [{ ip: '192.0.2.1' }], notReadyAddresses: [{ ip: '192.0.2.2' }], ports },
   ];
-  await cluster.client.create('Endpoints', { metadata: KEY, subsets });
+  const annotations = { team: 'a', 'kubectl.kubernetes.io/last-applied-configuration': '{}' };
+  await cluster.client.create('Endpoints', { metadata: { ...KEY, annotations }, subsets });
   await cluster.until('mirrored', () => cluster.list('EndpointSlice').length === 1, 100);
   t.match(cluster.list('EndpointSlice')[0], {
     addressType: 'IPv4',
@@ -25,6 +26,11 @@ t.test('endpoint mirroring: follows manually created Endpoints until their delet
     ],
     ports: [{ name: 'http', port: 8080 }],
   });
+  const mirrored = () => cluster.list('EndpointSlice')[0]?.metadata.annotations;
+  t.strictSame(mirrored(), { team: 'a' });
+  const body = { metadata: { annotations: { team: 'b' } } };
+  await cluster.client.patch('Endpoints', KEY, { type: 'merge', body });
+  await cluster.until('annotated', () => mirrored()?.['team'] === 'b', 100);
   const changed = { subsets: [{ addresses: [{ ip: '192.0.2.3' }], ports }] };
   await cluster.client.patch('Endpoints', KEY, { type: 'merge', body: changed });
   await cluster.until('changed', () => {
