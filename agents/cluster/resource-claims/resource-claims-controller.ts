@@ -141,7 +141,7 @@ function claimFromTemplate(client: Client, pod: Pod, entry: PodResourceClaim): R
 async function reconcileClaim(client: Client, key: string): Promise<ReconcileResult> {
   const claim = client.informer('ResourceClaim').get(parseKey(key));
   if (claim === undefined) return DONE;
-  const { namespace, finalizers = [], deletionTimestamp, annotations } = claim.metadata;
+  const { namespace, finalizers = [], deletionTimestamp } = claim.metadata;
   const { reservedFor = [] } = claim.status ?? {};
   // Claims and pods are read from the same replica. So if a claim names a pod that the cache lacks,
   // the pod is gone; it cannot be a pod that has yet to arrive.
@@ -166,8 +166,9 @@ async function reconcileClaim(client: Client, key: string): Promise<ReconcileRes
     const status = { ...claim.status, reservedFor: staying };
     await client.updateStatus('ResourceClaim', { ...claim, status });
   }
-  const owner = annotations?.[ENTRY_ANNOTATION] === undefined ? undefined : controllerOf(claim);
-  if (isUnused && !deletionTimestamp && owner?.kind === 'Pod' && !mayRun(owner)) {
+  const owner = controllerOf(claim);
+  const isOfPod = owner?.apiVersion === 'v1' && owner.kind === 'Pod';
+  if (isUnused && !deletionTimestamp && isOfPod && !mayRun(owner)) {
     await deleteIfPresent(client, 'ResourceClaim', claim);
   }
   return DONE;
