@@ -6,6 +6,7 @@
 
 import { matchesLabelSelector } from '../../../../src/resources/common/labels.ts';
 import type { Pod, PodAffinityTerm } from '../../../common/kinds.ts';
+import { selectorOf } from '../label-keys.ts';
 import type { NodeInfo, PodTest } from '../node-info.ts';
 import type { ScorePlugin } from '../plugin.ts';
 import {
@@ -120,12 +121,10 @@ function compile(owner: Placed, terms: readonly PodAffinityTerm[], cluster: Clus
  * cached, because namespace labels can change without any change of the pods.
  */
 function termOf(owner: Placed, term: PodAffinityTerm, namespaces: Namespaces | undefined): Term {
-  const { namespace, labels } = owner.metadata;
-  const { matchLabelKeys = [], mismatchLabelKeys = [] } = term;
-  const values = [...matchLabelKeys, ...mismatchLabelKeys].map((key) => labels?.[key]);
+  const { namespace } = owner.metadata;
   return {
     topologyKey: term.topologyKey,
-    key: namespaces ? undefined : JSON.stringify([namespace, term, values]),
+    key: namespaces ? undefined : JSON.stringify([namespace, term, selectorOf(term, owner)]),
     holds: ({ pod }) => matches(term, { owner, pod }, namespaces),
   };
 }
@@ -137,9 +136,7 @@ function matches(
 ): boolean {
   return (
     inNamespaces(term, owner, pod, namespaces) &&
-    matchesLabelSelector(term.labelSelector, pod.metadata.labels ?? {}) &&
-    sharesLabels(term.matchLabelKeys ?? [], owner, pod, true) &&
-    sharesLabels(term.mismatchLabelKeys ?? [], owner, pod, false)
+    matchesLabelSelector(selectorOf(term, owner), pod.metadata.labels ?? {})
   );
 }
 
@@ -158,13 +155,6 @@ function inNamespaces(
   if (listed.includes(namespace)) return true;
   if (!term.namespaceSelector) return false;
   return matchesLabelSelector(term.namespaceSelector, namespaces?.namespaceLabels(namespace));
-}
-
-function sharesLabels(keys: readonly string[], owner: Placed, pod: Placed, same: boolean): boolean {
-  return keys.every((key) => {
-    const wanted = owner.metadata.labels?.[key];
-    return wanted === undefined || (pod.metadata.labels?.[key] === wanted) === same;
-  });
 }
 
 /** Topology pairs (`key=value`) with a pod that matches every affinity term. */

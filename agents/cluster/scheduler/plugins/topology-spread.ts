@@ -8,6 +8,7 @@ import { matchesLabelSelector } from '../../../../src/resources/common/labels.ts
 import type { Pod, TopologySpreadConstraint } from '../../../common/kinds.ts';
 import { admitsNode } from '../../../common/node-selectors.ts';
 import { firstUntolerated } from '../../../common/taints.ts';
+import { selectorOf } from '../label-keys.ts';
 import type { NodeInfo, PodTest } from '../node-info.ts';
 import type { ScorePlugin } from '../plugin.ts';
 import {
@@ -100,10 +101,8 @@ function countDomains(
 }
 
 function countedPods(constraint: TopologySpreadConstraint, { metadata }: Pod): PodTest {
-  const { labelSelector, matchLabelKeys = [] } = constraint;
-  const values = matchLabelKeys.map((key) => [key, metadata.labels?.[key]]);
   return {
-    key: JSON.stringify(['spread', metadata.namespace, labelSelector, values]),
+    key: JSON.stringify(['spread', metadata.namespace, selectorOf(constraint, { metadata })]),
     holds: ({ pod }) =>
       pod.metadata.deletionTimestamp === undefined && selects(constraint, { metadata }, pod),
   };
@@ -124,10 +123,5 @@ function selects(
   other: Pick<Pod, 'metadata'>,
 ): boolean {
   if (owner.metadata.namespace !== other.metadata.namespace) return false;
-  const labels = other.metadata.labels ?? {};
-  if (!matchesLabelSelector(constraint.labelSelector, labels)) return false;
-  return (constraint.matchLabelKeys ?? []).every((key) => {
-    const wanted = owner.metadata.labels?.[key];
-    return wanted === undefined || labels[key] === wanted;
-  });
+  return matchesLabelSelector(selectorOf(constraint, owner), other.metadata.labels ?? {});
 }

@@ -391,3 +391,19 @@ t.test(
     });
   },
 );
+
+t.test('label keys: merged ones keep their value, others follow the pod', async (t) => {
+  const topologyKey = 'kubernetes.io/hostname';
+  const world = {
+    nodes: [node('a'), node('b')],
+    pods: [on('a', pod('x', {}, { v: '1' })), on('b', pod('y', {}, { v: '2' }))],
+  };
+  const merged = { matchExpressions: [{ key: 'v', operator: 'In', values: ['1'] }] };
+  const near = (labelSelector: object) => {
+    const term = { topologyKey, labelSelector, matchLabelKeys: ['v'] };
+    const podAffinity = { requiredDuringSchedulingIgnoredDuringExecution: [term] };
+    return place(pod('p', { affinity: { podAffinity } }, { v: '2' }), world);
+  };
+  t.match(near(merged), { node: 'a' }, 'relabelled after its creation');
+  t.match(near({}), { node: 'b' }, 'stored without the merge');
+});
