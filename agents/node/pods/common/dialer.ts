@@ -62,7 +62,13 @@ function duplex(socket: Socket, signal: AbortSignal): ByteDuplex {
 }
 
 async function* bytes(socket: Socket): AsyncGenerator<Uint8Array> {
-  for await (const chunk of socket) yield chunk as Uint8Array;
+  try {
+    for await (const chunk of socket.iterator({ destroyOnReturn: false }))
+      yield chunk as Uint8Array;
+  } finally {
+    // A server that has ended its half may still be reading.
+    if (!socket.readableEnded) socket.destroy();
+  }
 }
 
 function dialText(host: string, port: number, error: Error & { code?: string }): string {
