@@ -14,6 +14,7 @@ import { backoffMs } from '../../../../src/lib/backoff.ts';
 import { systemClock } from '../../../../src/lib/clock.ts';
 import { messageOf } from '../../../../src/lib/errors.ts';
 import type { ExecResult } from '../ports.ts';
+import { confirmExit } from './confirm-exit.ts';
 import { DETACH_KEYS, openTerminalInput, type ShimProcess } from './terminal-input.ts';
 
 /** The output of execSync is truncated here, like upstream's probe output. */
@@ -108,7 +109,12 @@ export async function attachSession(
     tty: info.Config.Tty,
     input: info.Config.Tty && info.Config.OpenStdin && stdin ? openTerminalInput(main) : undefined,
     resize: (columns, rows) => container.resize({ w: columns, h: rows }),
-    exitOf: async () => ({ kind: 'exited', code: 0 }),
+    exitOf: async (isInputClosed) => {
+      // Docker detaches at the end of the input, unless it passes that end on to the container.
+      const detaches = info.Config.Tty || !info.Config.StdinOnce;
+      if (!(stdin && isInputClosed && detaches)) await confirmExit(container);
+      return { kind: 'exited', code: 0 };
+    },
   });
 }
 
@@ -118,6 +124,7 @@ class DockerSession implements ExecSession {
   readonly #stream: Duplex;
   readonly #input: Promise<Writable>;
   readonly #resize: (columns: number, rows: number) => Promise<unknown>;
+  #isInputClosed = false;
 
   constructor(
     stream: Duplex,
@@ -126,7 +133,7 @@ class DockerSession implements ExecSession {
       /** If present, stdin is written here instead of to `stream`. It is closed with `stream`. */
       readonly input: Promise<Writable | undefined> | undefined;
       readonly resize: (columns: number, rows: number) => Promise<unknown>;
-      readonly exitOf: () => Promise<ExecExit>;
+      readonly exitOf: (isInputClosed: boolean) => Promise<ExecExit>;
     },
   ) {
     this.#stream = stream;
@@ -136,7 +143,7 @@ class DockerSession implements ExecSession {
     this.exit = new Promise((resolve) => {
       stream.once('close', () => {
         void this.#input.then((input) => input.destroy());
-        how.exitOf().then(resolve, (error: unknown) => {
+        how.exitOf(this.#isInputClosed).then(resolve, (error: unknown) => {
           resolve({ kind: 'failed', message: messageOf(error) });
         });
       });
@@ -151,6 +158,7 @@ class DockerSession implements ExecSession {
   }
 
   closeStdin(): void {
+    this.#isInputClosed = true;
     // End the stream only after an empty write, which completes after all pending writes.
     const end = () => void this.#stream.end();
     this.writeStdin(new Uint8Array()).then(end, end);

@@ -7,6 +7,7 @@ import { watch } from 'node:fs';
 import { dirname } from 'node:path';
 import type Docker from 'dockerode';
 import type { LogOptions } from '../../../../src/contracts/container-streams.ts';
+import { confirmExit } from './confirm-exit.ts';
 import { EntryText } from './log-entries.ts';
 import {
   closeLogFiles,
@@ -21,7 +22,7 @@ export type ReadLogOptions = {
   readonly timestamps?: boolean;
   readonly tailLines?: number;
   readonly limitBytes?: number;
-  /** Resolves when the container has exited. Absent: do not follow. */
+  /** Resolves when the container has exited; a rejection fails the log. Absent: do not follow. */
   readonly ended?: Promise<void>;
 };
 
@@ -60,6 +61,7 @@ class Reader {
   #rest = Buffer.alloc(0);
   #ended: boolean;
   #closed = false;
+  #failure: Error | undefined;
 
   constructor(path: string, options: ReadLogOptions, changes: Changes | undefined) {
     this.#path = path;
@@ -71,7 +73,10 @@ class Reader {
       this.#ended = true;
       changes?.notify();
     };
-    options.ended?.then(end, end);
+    options.ended?.then(end, (error: Error) => {
+      this.#failure = error;
+      end();
+    });
   }
 
   async open(): Promise<void> {
@@ -101,9 +106,10 @@ class Reader {
           // A rotated file is complete: read the rest.
           yield* this.#toEnd();
           this.#leaveFile();
-        } else if (ended) return;
+        } else if (ended) break;
         else await this.#changes?.after(seen);
       }
+      if (this.#failure !== undefined && !this.#closed) throw this.#failure;
     } finally {
       await this.close();
     }
@@ -219,21 +225,25 @@ export async function dockerLogs(
     sinceTime === undefined
       ? sinceSeconds && Math.max(0, Date.now() - sinceSeconds * 1000)
       : Date.parse(sinceTime);
+  const ended = follow ? endOf(container, signal) : undefined;
+  // The reader reports the failure, but there is none if the log cannot be opened.
+  ended?.catch(() => {});
   return readLog(
     LogPath,
     {
       ...(options as Pick<ReadLogOptions, 'timestamps' | 'tailLines' | 'limitBytes'>),
       ...(sinceMs ? { sinceMs } : {}),
-      ...(follow ? { ended: endOf(container, signal) } : {}),
+      ...(ended ? { ended } : {}),
     },
     signal,
   );
 }
 
 /**
- * Resolves when the container has exited, or the daemon is lost. The log is complete by then:
- * Docker closes it before it reports the exit.
+ * Resolves when the container has exited. The log is complete by then: Docker closes it before it
+ * reports the exit. Rejects if the daemon is lost first.
  */
 async function endOf(container: Docker.Container, signal: AbortSignal): Promise<void> {
   await container.wait({ abortSignal: signal }).catch(() => {});
+  if (!signal.aborted) await confirmExit(container);
 }

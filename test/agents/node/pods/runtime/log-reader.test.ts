@@ -206,3 +206,23 @@ t.test('logs: sinceSeconds beyond the range of dates gives the whole log', async
   t.equal(await since(60), '');
   t.equal(await since(2 ** 62), 'one\n');
 });
+
+t.test('logs: a follower fails if Docker is lost before the container exits', async (t) => {
+  const writer = await writerOf(t);
+  await writer.write('one\n');
+  const follow = async (afterWait: () => object) => {
+    let inspections = 0;
+    const container = {
+      inspect: async () => (inspections++ === 0 ? { LogPath: writer.path } : afterWait()),
+      wait: () => Promise.reject(new Error('socket hang up')),
+    };
+    const docker = { getContainer: () => container } as unknown as Docker;
+    return textOf(await dockerLogs(docker, 'c1', { follow: true }, never));
+  };
+  const failWith = (facts: object) => () => {
+    throw Object.assign(new Error('no answer'), facts);
+  };
+  t.equal(await follow(() => ({ State: { Running: false } })), 'one\n', 'it has exited');
+  t.equal(await follow(failWith({ statusCode: 404 })), 'one\n', 'it is removed');
+  await t.rejects(follow(failWith({})), { code: 'runtime-failed', message: /Docker was lost/ });
+});
