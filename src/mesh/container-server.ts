@@ -56,7 +56,11 @@ async function run(
         frames,
       );
     case 'port-forward':
-      return runPort(await local.portForward(request.target, request.port, signal), tunnel, frames);
+      return runPort(
+        (ended) => local.portForward(request.target, request.port, ended),
+        tunnel,
+        frames,
+      );
   }
 }
 
@@ -72,11 +76,12 @@ async function runProcess(
     if (closed.aborted) session.abort();
     await tunnel.send(TAG.opened);
     const input = pumpInput(frames, {
-      write: (data) => session.writeStdin(data),
+      // A process may close its input and continue. Unread frames would keep the stream open.
+      write: (data) => session.writeStdin(data).catch(() => {}),
       end: () => session.closeStdin(),
       resize: (columns, rows) => session.resize(columns, rows),
     });
-    // A process may close its input and continue: only the output and the exit status matter.
+    // A broken stream also fires its signal, which ends the session.
     input.catch(() => {});
     for await (const { channel, data } of session.output) {
       await tunnel.sendData(channel === 'stdout' ? TAG.output : TAG.errorOutput, data);
@@ -91,15 +96,18 @@ async function runProcess(
 }
 
 async function runPort(
-  port: ByteDuplex,
+  dial: (signal: AbortSignal) => Promise<ByteDuplex>,
   tunnel: Tunnel,
   frames: AsyncGenerator<TaggedFrame, void>,
 ): Promise<void> {
   const { closed } = tunnel.stream;
-  const onClosed = () => port.abort();
+  const broken = new AbortController();
+  const onClosed = () => broken.abort();
   closed.addEventListener('abort', onClosed, { once: true });
+  if (closed.aborted) onClosed();
+  const port = await dial(broken.signal);
+  broken.signal.addEventListener('abort', () => port.abort(), { once: true });
   try {
-    if (closed.aborted) port.abort();
     await tunnel.send(TAG.opened);
     const input = pumpInput(frames, {
       write: (data) => port.write(data),
@@ -107,6 +115,8 @@ async function runPort(
     });
     const output = (async () => {
       for await (const data of port.input) await tunnel.sendData(TAG.output, data);
+      // From now on the client's end closes the stream, while its last frames may be unread.
+      closed.removeEventListener('abort', onClosed);
       await tunnel.stream.closeWrite();
     })();
     // Both halves end independently, as with TCP; the first failure ends both.

@@ -9,6 +9,7 @@ export class ByteChannel implements AsyncIterable<Uint8Array> {
   #chunks: Uint8Array[] = [];
   #bytes = 0;
   #ended = false;
+  #isUsed = false;
   #error: Error | undefined;
   #wakeReader: (() => void) | undefined;
   #wakeWriters: (() => void)[] = [];
@@ -24,6 +25,11 @@ export class ByteChannel implements AsyncIterable<Uint8Array> {
     return this.#bytes > this.#bytesHigh;
   }
 
+  /** True once any data was added. */
+  get isUsed(): boolean {
+    return this.#isUsed;
+  }
+
   get ended(): boolean {
     return this.#ended;
   }
@@ -32,6 +38,7 @@ export class ByteChannel implements AsyncIterable<Uint8Array> {
   push(data: Uint8Array): boolean {
     if (this.#ended) return true;
     if (data.length > 0) {
+      this.#isUsed = true;
       this.#chunks.push(data);
       this.#bytes += data.length;
       this.#wakeReader?.();

@@ -6,6 +6,7 @@
 import type { Clock } from '../../lib/clock.ts';
 import { SkeinError } from '../../lib/errors.ts';
 import { type CommandRequest, parseSize } from './command-websocket.ts';
+import { whenAborted } from './lifetime.ts';
 import { type CommandChannels, type CommandStatus, errorChannelText } from './session.ts';
 import type { SpdyConnection, SpdyStream } from './spdy/connection.ts';
 
@@ -73,7 +74,7 @@ export class SpdyCommandStreams {
     );
     const onClosed = () =>
       this.#complete.reject(new SkeinError('stream-closed', 'the client closed the connection'));
-    closed.addEventListener('abort', onClosed, { once: true });
+    whenAborted(closed, onClosed);
     try {
       await this.#complete.promise;
     } finally {
@@ -83,12 +84,12 @@ export class SpdyCommandStreams {
   }
 
   /** The session's channels, after `complete`. */
-  channels(connection: SpdyConnection, protocol: string, closed: AbortSignal): CommandChannels {
+  channels(connection: SpdyConnection, protocol: string): CommandChannels {
     const streams = this.#streams;
     const resize = streams.get('resize');
     return {
       stdin: streams.get('stdin')?.input,
-      closed,
+      closed: connection.closed,
       onResize(listener) {
         if (resize !== undefined) readSizes(resize, listener).catch(() => undefined);
       },

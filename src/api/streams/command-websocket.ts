@@ -3,10 +3,10 @@
  * a command sees the end of its input; the base64 variants carry text messages for clients without binary ones.
  */
 
-import type { WebSocket } from 'ws';
 import { ByteChannel } from './byte-channel.ts';
+import { isOrderly, PROBE_MS, whenAborted } from './lifetime.ts';
 import { type CommandChannels, type CommandStatus, errorChannelText } from './session.ts';
-import { pacedSend } from './takeover.ts';
+import type { ClientWebSocket } from './websocket.ts';
 
 /** Subprotocols and their versions. */
 export const COMMAND_SUBPROTOCOLS: readonly string[] = [
@@ -18,8 +18,11 @@ export const COMMAND_SUBPROTOCOLS: readonly string[] = [
 ];
 
 const CHANNEL = { stdin: 0, stdout: 1, stderr: 2, error: 3, resize: 4, close: 255 } as const;
-/** Close code of a regular end. */
-const NORMAL_CLOSURE = 1000;
+/**
+ * kubectl gives up after a minute without a pong, and its pings wait behind the input that a
+ * command does not read. A client of version 5 need not close to end its input, so this harms none.
+ */
+const V5_PROBE_MS = 20_000;
 
 export type CommandRequest = {
   readonly stdin: boolean;
@@ -28,37 +31,33 @@ export type CommandRequest = {
   readonly tty: boolean;
 };
 
-/** The channels of a session on an open WebSocket. `closed` must fire when the socket closes. */
+/** The channels of a session on an open WebSocket. */
 export function webSocketChannels(
-  socket: WebSocket,
+  socket: ClientWebSocket,
   request: CommandRequest,
-  closed: AbortSignal,
 ): CommandChannels {
-  const protocol = socket.protocol;
+  const { protocol, closed } = socket;
+  const probeMs = protocol.startsWith('v5') ? V5_PROBE_MS : PROBE_MS;
   const base64 = protocol.includes('base64');
   const structured = protocol.startsWith('v4') || protocol.startsWith('v5');
   const stdin = request.stdin ? new ByteChannel() : undefined;
   let onResize: ((columns: number, rows: number) => void) | undefined;
   let lastSize: readonly [number, number] | undefined;
 
-  socket.on('message', (raw: Buffer) => {
+  socket.onMessage((raw) => {
     const { channel, data } = decodeMessage(raw, base64);
-    if (channel === CHANNEL.stdin && stdin !== undefined) {
-      if (stdin.push(data)) return;
-      // Backpressure: unread data stays in the network, not in memory.
-      socket.pause();
-      void stdin.drained().then(() => socket.resume());
-    } else if (channel === CHANNEL.resize) {
+    if (channel === CHANNEL.stdin && stdin !== undefined) socket.feed(stdin, data, probeMs);
+    else if (channel === CHANNEL.resize) {
       const size = parseSize(data.toString());
       if (size === undefined) return;
       lastSize = size;
       onResize?.(...size);
     } else if (channel === CHANNEL.close && data[0] === CHANNEL.stdin) stdin?.end();
   });
-  socket.once('close', () => stdin?.abort());
+  whenAborted(closed, () => (isOrderly(closed) ? stdin?.end() : stdin?.abort()));
 
   const write = (channel: number, data: Uint8Array): Promise<void> =>
-    pacedSend(socket, encodeMessage(channel, data, base64));
+    socket.send(encodeMessage(channel, data, base64));
 
   // Clients take an empty first message as the sign that the session has started.
   const first = request.stdout ? CHANNEL.stdout : request.stderr ? CHANNEL.stderr : CHANNEL.error;
@@ -73,10 +72,11 @@ export function webSocketChannels(
     },
     write: (channel, data) => write(CHANNEL[channel], data),
     async finish(status: CommandStatus) {
+      // A client may read nothing until it has sent all of its input.
+      stdin?.abort();
       const text = errorChannelText(status, structured);
       if (text !== '') await write(CHANNEL.error, Buffer.from(text));
-      socket.close(NORMAL_CLOSURE);
-      stdin?.abort();
+      socket.close();
     },
   };
 }

@@ -2,7 +2,6 @@
  * The streaming subresources of pods: log, exec, attach, portforward. Selects the protocol of each.
  */
 
-import { createWebSocketStream } from 'ws';
 import type { ContainerStreams, ExecSession } from '../../contracts/container-streams.ts';
 import type { Clock } from '../../lib/clock.ts';
 import type { Logger } from '../../lib/logger.ts';
@@ -16,6 +15,7 @@ import {
   type CommandRequest,
   webSocketChannels,
 } from './command-websocket.ts';
+import { Lifetime } from './lifetime.ts';
 import { serveLog } from './log.ts';
 import { containerOf, type PodComponents, podAt, streamsOf } from './pod-target.ts';
 import {
@@ -32,7 +32,6 @@ import { SpdyConnection } from './spdy/connection.ts';
 import {
   acceptWebSocket,
   chooseProtocol,
-  connectionSignal,
   noProtocol,
   takeConnection,
   upgradeOf,
@@ -113,9 +112,10 @@ export class StreamEndpoints {
     const offered = exchange.request.headers['sec-websocket-protocol'];
     const protocol = chooseProtocol(offered, COMMAND_SUBPROTOCOLS);
     if (protocol === undefined && offered !== undefined) throw noProtocol(COMMAND_SUBPROTOCOLS);
-    const socket = await acceptWebSocket(exchange, protocol ?? '');
-    const closed = connectionSignal(exchange, socket);
-    await runSession(() => start(closed), webSocketChannels(socket, request, closed));
+    const { clock } = this.#components;
+    const socket = await acceptWebSocket(exchange, protocol ?? '', clock);
+    const lifetime = new Lifetime(clock, exchange.signal);
+    await runSession(start, webSocketChannels(socket, request), { lifetime, tty: request.tty });
   }
 
   async #overSpdy(
@@ -127,17 +127,20 @@ export class StreamEndpoints {
     const { clock } = this.#components;
     const head = exchange.upgrade?.head;
     const socket = takeConnection(exchange, spdyHeaders(protocol));
-    const closed = connectionSignal(exchange, socket);
     const gathered = new SpdyCommandStreams(expectedStreams(request, protocol));
     const connection = new SpdyConnection(socket, { clock, onStream: gathered.accept });
     const running = connection.run(head);
     try {
-      await gathered.complete(clock, closed);
+      await gathered.complete(clock, AbortSignal.any([connection.closed, exchange.signal]));
     } catch {
       connection.abort();
       return;
     }
-    await runSession(() => start(closed), gathered.channels(connection, protocol, closed));
+    const lifetime = new Lifetime(clock, exchange.signal);
+    await runSession(start, gathered.channels(connection, protocol), {
+      lifetime,
+      tty: request.tty,
+    });
     connection.close();
     await running;
   }
@@ -146,14 +149,14 @@ export class StreamEndpoints {
     const upgrade = upgradeOf(exchange);
     const streams = await streamsOf(this.#components, pod);
     const { clock } = this.#components;
+    const lifetime = new Lifetime(clock, exchange.signal);
+    const forwarded = forwardedPod(streams, pod, lifetime);
     if (upgrade === 'spdy') {
       const protocol = spdyProtocol(exchange, [PORT_FORWARD_PROTOCOL], PORT_FORWARD_PROTOCOL);
       exchange.withoutDeadline();
       const head = exchange.upgrade?.head ?? Buffer.alloc(0);
       const socket = takeConnection(exchange, spdyHeaders(protocol));
-      const closed = connectionSignal(exchange, socket);
-      const forwarded = forwardedPod(streams, pod, closed);
-      return serveSpdyPortForward(socket, head, { clock, pod: forwarded, closed });
+      return serveSpdyPortForward(socket, head, { clock, pod: forwarded });
     }
     const supported = [TUNNEL_SUBPROTOCOL, ...PORT_CHANNEL_SUBPROTOCOLS];
     const offered = exchange.request.headers['sec-websocket-protocol'];
@@ -162,24 +165,25 @@ export class StreamEndpoints {
     const tunnelled = protocol === TUNNEL_SUBPROTOCOL;
     const ports = tunnelled ? [] : portsOf(exchange.query.all('ports'));
     exchange.withoutDeadline();
-    const socket = await acceptWebSocket(exchange, protocol);
-    const closed = connectionSignal(exchange, socket);
-    const forwarded = forwardedPod(streams, pod, closed);
+    const socket = await acceptWebSocket(exchange, protocol, clock);
     if (!tunnelled) return serveChannelPortForward(socket, ports, forwarded);
-    const transport = createWebSocketStream(socket);
-    transport.on('error', () => socket.terminate());
-    return serveSpdyPortForward(transport, Buffer.alloc(0), { clock, pod: forwarded, closed });
+    return serveSpdyPortForward(socket.bytes(), Buffer.alloc(0), { clock, pod: forwarded });
   }
 }
 
 function forwardedPod(
   streams: ContainerStreams,
   { metadata }: Pod,
-  signal: AbortSignal,
+  lifetime: Lifetime,
 ): ForwardedPod {
   const { name, namespace = '', uid = '' } = metadata;
   const target = { namespace, pod: name, podUid: uid, at: 'localhost' } as const;
-  return { name, uid, dial: (port) => streams.portForward(target, port, signal) };
+  return {
+    name,
+    uid,
+    lifetime,
+    dial: (port) => streams.portForward(target, port, lifetime.signal),
+  };
 }
 
 /** The negotiated version; `assumed` if the client names none. Throws 403 as upstream does. */

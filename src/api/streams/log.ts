@@ -3,7 +3,6 @@
  * backpressure.
  */
 
-import type { WebSocket } from 'ws';
 import type { LogOptions } from '../../contracts/container-streams.ts';
 import type { Clock } from '../../lib/clock.ts';
 import { hasCode, messageOf } from '../../lib/errors.ts';
@@ -12,19 +11,16 @@ import type { FieldError } from '../../resources/types.ts';
 import { drained } from '../http/drain.ts';
 import type { Exchange } from '../http/exchange.ts';
 import { observerOf } from '../http/exchange.ts';
+import { allowPauses, READER_PATIENCE_MS } from '../http/paused-readers.ts';
 import type { Query } from '../http/query.ts';
 import { badRequest, invalid } from '../status.ts';
+import { whenAborted } from './lifetime.ts';
 import { containerOf, type PodComponents, streamsOf } from './pod-target.ts';
-import { acceptWebSocket, chooseProtocol, noProtocol, pacedSend, upgradeOf } from './takeover.ts';
-
-/**
- * People read logs page by page, so the timeout is long; TCP detects a dead connection much sooner.
- */
-export const READER_PATIENCE_MS = 3_600_000;
+import { acceptWebSocket, chooseProtocol, noProtocol, upgradeOf } from './takeover.ts';
+import type { ClientWebSocket } from './websocket.ts';
 
 const BASE64 = 'base64.binary.k8s.io';
 const LOG_SUBPROTOCOLS: readonly string[] = ['binary.k8s.io', BASE64];
-const NORMAL_CLOSURE = 1000;
 
 /** Serves a log request. Rejects with ApiError until something was sent. */
 export async function serveLog(
@@ -53,10 +49,15 @@ export async function serveLog(
     throw hasCode(error, 'runtime-failed') ? badRequest(messageOf(error)) : error;
   }
   if (protocol !== undefined) {
-    const socket = await acceptWebSocket(exchange, protocol);
-    socket.once('close', () => stopped.abort());
-    return sendMessages(socket, output);
+    try {
+      const socket = await acceptWebSocket(exchange, protocol, components.clock);
+      whenAborted(socket.closed, () => stopped.abort());
+      return await sendMessages(socket, output, signal);
+    } finally {
+      stopped.abort();
+    }
   }
+  allowPauses(exchange.request);
   response.writeHead(200, ['Content-Type', 'text/plain', 'Cache-Control', 'no-cache, private']);
   response.flushHeaders();
   observerOf(response)?.onBegun(200);
@@ -65,10 +66,11 @@ export async function serveLog(
       if (!response.write(chunk))
         await drained(response, components.clock, { deadlineMs: READER_PATIENCE_MS });
     }
+    signal.throwIfAborted();
     response.end();
-  } catch {
-    // The client recognizes an incomplete log by the closed connection.
-    response.destroy();
+  } catch (error) {
+    // The client recognizes an incomplete log by the reset, which over HTTP/2 needs an error.
+    response.destroy(new Error(messageOf(error)));
   }
 }
 
@@ -81,18 +83,22 @@ function webSocketProtocol(exchange: Exchange): string {
   return protocol ?? '';
 }
 
-async function sendMessages(socket: WebSocket, output: AsyncIterable<Uint8Array>): Promise<void> {
+async function sendMessages(
+  socket: ClientWebSocket,
+  output: AsyncIterable<Uint8Array>,
+  signal: AbortSignal,
+): Promise<void> {
   const base64 = socket.protocol === BASE64;
   try {
     // Clients take an empty first message as the sign that the stream has started.
-    await pacedSend(socket, base64 ? '' : new Uint8Array(0));
+    await socket.send(base64 ? '' : new Uint8Array(0));
     for await (const chunk of output) {
-      await pacedSend(socket, base64 ? Buffer.from(chunk).toString('base64') : chunk);
+      await socket.send(base64 ? Buffer.from(chunk).toString('base64') : chunk);
     }
-    socket.close(NORMAL_CLOSURE);
+    signal.throwIfAborted();
+    socket.close();
   } catch {
-    // The missing close message shows the client that the log is incomplete.
-    socket.terminate();
+    socket.abort();
   }
 }
 

@@ -5,14 +5,15 @@
  */
 
 import type { Duplex } from 'node:stream';
-import type { WebSocket } from 'ws';
 import type { ByteDuplex } from '../../contracts/container-streams.ts';
 import type { Clock } from '../../lib/clock.ts';
 import { messageOf, SkeinError } from '../../lib/errors.ts';
 import { parsePort } from '../../lib/ip.ts';
 import { badRequest } from '../status.ts';
 import { ByteChannel } from './byte-channel.ts';
+import { isOrderly, LINGER_MS, type Lifetime, whenAborted } from './lifetime.ts';
 import { SpdyConnection, type SpdyStream } from './spdy/connection.ts';
+import type { ClientWebSocket } from './websocket.ts';
 
 export const PORT_FORWARD_PROTOCOL = 'portforward.k8s.io';
 export const TUNNEL_SUBPROTOCOL = 'SPDY/3.1+portforward.k8s.io';
@@ -25,12 +26,13 @@ export const PORT_CHANNEL_SUBPROTOCOLS: readonly string[] = [
 /** Maximum wait of a data stream for its error stream, or the other way round. */
 const PAIR_DEADLINE_MS = 30_000;
 const PORTS_MAX = 64;
-const BUFFERED_BYTES_HIGH = 256 * 1024;
 
 /** The pod whose ports are forwarded. */
 export type ForwardedPod = {
   readonly name: string;
   readonly uid: string;
+  /** Of all connections that `dial` opens. */
+  readonly lifetime: Lifetime;
   /** Connects to a port inside the pod. Rejects with a message for the user. */
   dial(port: number): Promise<ByteDuplex>;
 };
@@ -41,9 +43,10 @@ type PendingStreamPair = { readonly error?: SpdyStream; readonly data?: SpdyStre
 export async function serveSpdyPortForward(
   transport: Duplex,
   head: Buffer,
-  components: { readonly clock: Clock; readonly pod: ForwardedPod; readonly closed: AbortSignal },
+  components: { readonly clock: Clock; readonly pod: ForwardedPod },
 ): Promise<void> {
-  const { clock, pod, closed } = components;
+  const { clock, pod } = components;
+  const forwards = new Set<Promise<void>>();
   const waiting = new Map<string, PendingStreamPair>();
   const onStream = (stream: SpdyStream) => {
     const port = parsePort(stream.headers.get('port') ?? '');
@@ -70,66 +73,105 @@ export async function serveSpdyPortForward(
     waiting.delete(id);
     const { data, error } = pair;
     // Replies are sent in order, so the second one implies the first; data must not precede it.
-    replied.then(() => forward(data, error, port, pod)).catch(() => data.reset());
+    const forwarding: Promise<void> = replied
+      .then(() => forward(pod, port, spdyEnd(data, error, connection.closed, pod.lifetime)))
+      .catch(() => data.reset())
+      .finally(() => forwards.delete(forwarding));
+    forwards.add(forwarding);
   };
-  const connection = new SpdyConnection(transport, { clock, onStream });
-  const onClosed = () => connection.abort();
-  closed.addEventListener('abort', onClosed, { once: true });
+  const connection: SpdyConnection = new SpdyConnection(transport, { clock, onStream });
+  whenAborted(pod.lifetime.signal, () => connection.abort());
+  endWithClient(pod.lifetime, connection.closed);
   await connection.run(head);
-  closed.removeEventListener('abort', onClosed);
+  await Promise.all(forwards);
+  pod.lifetime.release();
 }
 
-async function forward(
+function endWithClient(lifetime: Lifetime, closed: AbortSignal): void {
+  whenAborted(closed, () => (isOrderly(closed) ? lifetime.endIn(LINGER_MS) : lifetime.end()));
+}
+
+/** The client's side of one forwarded connection. */
+type ClientEnd = {
+  /** Throws if the client resets the connection. */
+  readonly input: ByteChannel;
+  /** Rejects if the client has reset the connection. */
+  write(data: Uint8Array): Promise<void>;
+  /** Ends the output, with the text of a failure if there was one. Never rejects. */
+  end(failure?: string): Promise<void>;
+};
+
+function spdyEnd(
   data: SpdyStream,
   error: SpdyStream,
-  port: number,
-  pod: ForwardedPod,
-): Promise<void> {
+  closed: AbortSignal,
+  lifetime: Lifetime,
+): ClientEnd {
+  return {
+    input: data.input,
+    write: (bytes) =>
+      data.write(bytes).catch((cause: unknown) => {
+        if (!isOrderly(closed)) throw cause;
+        lifetime.discard(bytes);
+      }),
+    async end(failure) {
+      if (failure !== undefined) await error.write(Buffer.from(failure)).catch(() => undefined);
+      // Ends both streams: the client waits for that before it closes its local connection.
+      error.end();
+      data.end();
+      error.input.abort();
+    },
+  };
+}
+
+/**
+ * Connects to the port and copies both ways, until both have ended. Each side's end is passed on as
+ * a half close. Never rejects.
+ */
+async function forward(pod: ForwardedPod, port: number, client: ClientEnd): Promise<void> {
+  const { lifetime } = pod;
+  let server: ByteDuplex | undefined;
+  let isReset = false;
+  const abort = (): void => {
+    server?.abort();
+    client.input.abort();
+  };
+  const onReset = (): void => {
+    isReset = true;
+    abort();
+  };
   try {
-    await join(await pod.dial(port), {
-      input: data.input,
-      write: (bytes) => data.write(bytes),
-      end: () => data.end(),
-    });
+    server = await pod.dial(port);
+    whenAborted(lifetime.signal, abort);
+    const upward = copyInput(client.input, server).catch(onReset);
+    for await (const bytes of server.input) await client.write(bytes).catch(onReset);
+    await client.end();
+    await upward;
   } catch (cause) {
-    const text = failureText(pod, port, cause);
-    await error.write(Buffer.from(text)).catch(() => undefined);
+    abort();
+    // kubectl ends all of its connections when it reads a failure, so its own reset is none.
+    await client.end(isReset ? undefined : failureText(pod, port, cause));
   } finally {
-    // Ends both streams: the client waits for that before it accepts the next connection.
-    error.end();
-    data.end();
-    data.input.abort();
-    error.input.abort();
+    lifetime.signal.removeEventListener('abort', abort);
   }
+}
+
+/** Rejects if the client resets its stream. */
+async function copyInput(input: ByteChannel, server: ByteDuplex): Promise<void> {
+  for await (const bytes of input) {
+    try {
+      await server.write(bytes);
+    } catch {
+      // What the server has sent is still to be read, and its output reports the failure.
+      return;
+    }
+  }
+  server.closeWrite();
 }
 
 /** Upstream's message. */
 const failureText = ({ name, uid }: ForwardedPod, port: number, cause: unknown): string =>
   `error forwarding port ${port} to pod ${name}, uid ${uid}: ${messageOf(cause)}`;
-
-type ClientEnd = {
-  readonly input: AsyncIterable<Uint8Array>;
-  write(data: Uint8Array): Promise<void>;
-  end(): void;
-};
-
-/**
- * Copies both ways until the pod's side has ended; the client's end is passed on as a half close.
- */
-async function join(pod: ByteDuplex, client: ClientEnd): Promise<void> {
-  const upward = (async () => {
-    for await (const bytes of client.input) await pod.write(bytes);
-    pod.closeWrite();
-  })();
-  // A client that resets its stream ends the whole connection; one that ends it does not.
-  upward.catch(() => pod.abort());
-  try {
-    for await (const bytes of pod.input) await client.write(bytes);
-    client.end();
-  } finally {
-    pod.abort();
-  }
-}
 
 /** The ports of the query, for the channel form. Throws 400. */
 export function portsOf(values: readonly string[]): readonly number[] {
@@ -149,44 +191,43 @@ export function portsOf(values: readonly string[]): readonly number[] {
  * number. Ends when the socket closes. Never rejects.
  */
 export async function serveChannelPortForward(
-  socket: WebSocket,
+  socket: ClientWebSocket,
   ports: readonly number[],
   pod: ForwardedPod,
 ): Promise<void> {
+  const { closed } = socket;
+  const { lifetime } = pod;
   const inputs = ports.map(() => new ByteChannel());
   const write = (channel: number, data: Uint8Array): Promise<void> =>
-    new Promise((resolve, reject) => {
-      if (socket.readyState !== socket.OPEN) {
-        reject(new SkeinError('stream-closed', 'the client closed the connection'));
-        return;
-      }
-      const wait = socket.bufferedAmount > BUFFERED_BYTES_HIGH;
-      socket.send(Buffer.concat([Buffer.of(channel), data]), () => wait && resolve());
-      if (!wait) resolve();
-    });
-  socket.on('message', (raw: Buffer) => {
-    const input = inputs[(raw[0] ?? 0) >> 1];
-    if (input === undefined || (raw[0] ?? 0) % 2 === 1) return;
-    if (input.push(raw.subarray(1))) return;
-    socket.pause();
-    void input.drained().then(() => socket.resume());
+    socket.send(Buffer.concat([Buffer.of(channel), data])).catch(() => lifetime.discard(data));
+  socket.onMessage((raw) => {
+    const [channel = 0] = raw;
+    const input = inputs[channel >> 1];
+    if (input !== undefined && channel % 2 === 0) socket.feed(input, raw.subarray(1));
   });
-  socket.once('close', () => {
-    for (const input of inputs) input.abort(new SkeinError('stream-closed', 'the client left'));
-  });
-  const forwards = ports.map(async (port, index) => {
-    const input = inputs[index] ?? new ByteChannel();
-    const number = Buffer.of(port & 0xff, port >> 8);
-    try {
-      await write(2 * index, number);
-      await write(2 * index + 1, number);
-      const end = () => undefined;
-      await join(await pod.dial(port), { input, write: (data) => write(2 * index, data), end });
-    } catch (cause) {
-      const text = failureText(pod, port, cause);
-      await write(2 * index + 1, Buffer.from(text)).catch(() => undefined);
+  endWithClient(lifetime, closed);
+  whenAborted(lifetime.signal, () => socket.abort());
+  whenAborted(closed, () => {
+    for (const input of inputs) {
+      if (isOrderly(closed)) input.end();
+      else input.abort(new SkeinError('stream-closed', 'the client left'));
     }
   });
+  let open = ports.length;
+  const forwards = ports.map(async (port, index) => {
+    const number = Buffer.of(port & 0xff, port >> 8);
+    await write(2 * index, number);
+    await write(2 * index + 1, number);
+    await forward(pod, port, {
+      input: inputs[index] ?? new ByteChannel(),
+      write: (data) => write(2 * index, data),
+      async end(failure) {
+        if (failure !== undefined) await write(2 * index + 1, Buffer.from(failure));
+        // A channel cannot be ended alone.
+        if (--open === 0) socket.close();
+      },
+    });
+  });
   await Promise.all(forwards);
-  socket.close(1000);
+  lifetime.release();
 }

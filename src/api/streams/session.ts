@@ -5,18 +5,23 @@
 
 import type { ExecExit, ExecSession } from '../../contracts/container-streams.ts';
 import { messageOf } from '../../lib/errors.ts';
+import type { ByteChannel } from './byte-channel.ts';
+import { isOrderly, LINGER_MS, type Lifetime, whenAborted } from './lifetime.ts';
+
+/** Time for the last keys to reach a terminal before it hangs up. */
+const LAST_KEYS_MS = 1_000;
 
 /** The client's side of a session. */
 export interface CommandChannels {
-  /** Absent without stdin. */
-  readonly stdin: AsyncIterable<Uint8Array> | undefined;
+  /** Absent without stdin. An orderly close ends it, after all that was sent. */
+  readonly stdin: ByteChannel | undefined;
   /** Sizes of the client's terminal; the listener also gets the last known one. */
   onResize(listener: (columns: number, rows: number) => void): void;
   /** Resolves when the client's connection took the bytes. */
   write(channel: 'stdout' | 'stderr', data: Uint8Array): Promise<void>;
   /** Sends the result on the error channel and closes regularly. */
   finish(status: CommandStatus): Promise<void>;
-  /** Fires when the client is gone. */
+  /** Fires when the client is gone; see `isOrderly`. */
   readonly closed: AbortSignal;
 }
 
@@ -34,41 +39,56 @@ export type CommandStatus = {
   readonly code?: number;
 };
 
-/** Runs a session to its end. Never rejects. */
+/**
+ * Runs a session to its end. If the client sends input and then closes in order, the session goes
+ * on without it: before version 5, that is the only way to end the input. Never rejects.
+ */
 export async function runSession(
-  start: () => Promise<ExecSession>,
+  start: (signal: AbortSignal) => Promise<ExecSession>,
   channels: CommandChannels,
+  { lifetime, tty }: { readonly lifetime: Lifetime; readonly tty: boolean },
 ): Promise<void> {
-  let session: ExecSession;
+  const { stdin, closed } = channels;
+  const { signal } = lifetime;
+  const delivered = Promise.withResolvers<void>();
+  whenAborted(closed, () => {
+    if (!isOrderly(closed) || !stdin?.isUsed) return lifetime.end();
+    lifetime.endIn(LINGER_MS);
+    if (tty) void delivered.promise.then(() => lifetime.endIn(LAST_KEYS_MS));
+  });
+  let session: ExecSession | undefined;
+  const abort = () => session?.abort();
+  let status: CommandStatus;
   try {
-    session = await start();
+    const started = await start(signal);
+    session = started;
+    whenAborted(signal, abort);
+    channels.onResize((columns, rows) => started.resize(columns, rows));
+    void pumpStdin(stdin, started).then(() => {
+      delivered.resolve();
+      // A terminal without a client hangs up. The end of its input would only detach from it.
+      if (!(tty && closed.aborted)) started.closeStdin();
+    });
+    for await (const { channel, data } of started.output) {
+      await channels.write(channel, data).catch(() => lifetime.discard(data));
+    }
+    status = exitStatus(await started.exit);
   } catch (error) {
-    await channels.finish(failedStatus(messageOf(error))).catch(ignore);
-    return;
+    abort();
+    status = failedStatus(messageOf(error));
   }
-  const onClosed = () => session.abort();
-  channels.closed.addEventListener('abort', onClosed, { once: true });
-  if (channels.closed.aborted) session.abort();
-  channels.onResize((columns, rows) => session.resize(columns, rows));
-  const { stdin } = channels;
-  if (stdin === undefined) session.closeStdin();
-  else pumpStdin(stdin, session).catch(ignore);
-  try {
-    for await (const { channel, data } of session.output) await channels.write(channel, data);
-    await channels.finish(exitStatus(await session.exit));
-  } catch (error) {
-    session.abort();
-    await channels.finish(failedStatus(messageOf(error))).catch(ignore);
-  } finally {
-    channels.closed.removeEventListener('abort', onClosed);
-  }
+  signal.removeEventListener('abort', abort);
+  lifetime.release();
+  await channels.finish(status).catch(ignore);
+  whenAborted(closed, () => lifetime.end());
 }
 
-async function pumpStdin(stdin: AsyncIterable<Uint8Array>, session: ExecSession): Promise<void> {
+/** Resolves when the input has ended, or the command takes no more of it. */
+async function pumpStdin(stdin: ByteChannel | undefined, session: ExecSession): Promise<void> {
   try {
-    for await (const data of stdin) await session.writeStdin(data);
-  } finally {
-    session.closeStdin();
+    for await (const data of stdin ?? []) await session.writeStdin(data);
+  } catch {
+    // A command may close its input and continue.
   }
 }
 

@@ -1,35 +1,35 @@
-/**
- * Upgrades: from an exchange to the raw connection or a WebSocket on it, and sending on that with
- * backpressure.
- */
+/** Upgrades: from an exchange to the raw connection or a WebSocket on it. */
 
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
-import { type WebSocket, WebSocketServer } from 'ws';
-import { SkeinError } from '../../lib/errors.ts';
+import { type ServerOptions, WebSocketServer } from 'ws';
+import type { Clock } from '../../lib/clock.ts';
 import { type Exchange, observerOf } from '../http/exchange.ts';
+import { allowPauses, READER_PATIENCE_MS } from '../http/paused-readers.ts';
 import { warningValues } from '../http/respond.ts';
 import { badRequest } from '../status.ts';
+import { ClientWebSocket } from './websocket.ts';
 
 /** Largest message taken from a client; kubectl sends 32 KiB. */
 const MESSAGE_BYTES_MAX = 4 * 1024 * 1024;
 
-/** High-water mark of the socket's buffer: writers wait above it. */
-const BUFFERED_BYTES_HIGH = 256 * 1024;
+/** The extra headers of the handshake response, for each WebSocket request. */
+const handshakes = new WeakMap<IncomingMessage, readonly string[]>();
 
-/**
- * The subprotocol and extra headers to send in the handshake response, for each WebSocket request.
- */
-const handshakes = new WeakMap<IncomingMessage, { protocol: string; headers: string[] }>();
-
-const webSocketServer = new WebSocketServer({
+/** The library's types lack `closeTimeout`. */
+const SERVER_OPTIONS: ServerOptions & { readonly closeTimeout: number } = {
   noServer: true,
   clientTracking: false,
   perMessageDeflate: false,
   maxPayload: MESSAGE_BYTES_MAX,
-  handleProtocols: (_offered, request) => handshakes.get(request)?.protocol || false,
-}).on('headers', (headers, request) => headers.push(...(handshakes.get(request)?.headers ?? [])));
+  // The close message waits behind the output that a paused client has not read.
+  closeTimeout: READER_PATIENCE_MS,
+};
+
+const webSocketServer = new WebSocketServer(SERVER_OPTIONS).on('headers', (headers, request) =>
+  headers.push(...(handshakes.get(request) ?? [])),
+);
 
 /** The requested protocol. Throws 400 for a missing or unknown upgrade. */
 export function upgradeOf(exchange: Exchange): 'websocket' | 'spdy' {
@@ -48,27 +48,26 @@ export function takeConnection(exchange: Exchange, headers: readonly string[]): 
 }
 
 /** Completes a WebSocket handshake with the chosen subprotocol ('' for none). */
-export function acceptWebSocket(exchange: Exchange, protocol: string): Promise<WebSocket> {
+export function acceptWebSocket(
+  exchange: Exchange,
+  protocol: string,
+  clock: Clock,
+): Promise<ClientWebSocket> {
   const head = exchange.upgrade?.head ?? Buffer.alloc(0);
   const { request } = exchange;
-  handshakes.set(request, { protocol, headers: warningLines(exchange) });
+  // The library must not see the offer: it refuses the slash in the name of kubectl's tunnel.
+  delete request.headers['sec-websocket-protocol'];
+  const chosen = protocol === '' ? [] : [`Sec-WebSocket-Protocol: ${protocol}`];
+  handshakes.set(request, [...chosen, ...warningLines(exchange)]);
   const socket = detach(exchange);
   return new Promise((resolve, reject) => {
-    socket.once('close', () => reject(badRequest('the WebSocket handshake failed')));
-    webSocketServer.handleUpgrade(request, socket, head, (webSocket) => {
-      webSocket.on('error', () => webSocket.terminate());
-      resolve(webSocket);
-    });
+    const onClose = () => reject(badRequest('the WebSocket handshake failed'));
+    if (socket.destroyed) return onClose();
+    socket.once('close', onClose);
+    webSocketServer.handleUpgrade(request, socket, head, (webSocket) =>
+      resolve(new ClientWebSocket(webSocket, protocol, clock)),
+    );
   });
-}
-
-/** A signal that fires when the connection closes or the server stops. */
-export function connectionSignal(exchange: Exchange, socket: Duplex | WebSocket): AbortSignal {
-  const controller = new AbortController();
-  const abort = () => controller.abort();
-  socket.once('close', abort);
-  exchange.signal.addEventListener('abort', abort, { once: true });
-  return controller.signal;
 }
 
 function warningLines({ warnings }: Exchange): string[] {
@@ -79,6 +78,7 @@ function detach(exchange: Exchange): Duplex {
   const { upgrade } = exchange;
   if (upgrade === undefined) throw badRequest('Upgrade request required');
   const response: ServerResponse = exchange.response;
+  allowPauses(exchange.request);
   response.statusCode = 101;
   observerOf(response)?.onBegun(101);
   response.detachSocket(upgrade.socket as Socket);
@@ -99,21 +99,4 @@ export function noProtocol(supported: readonly string[]): Error {
   return badRequest(
     `unable to upgrade: no supported WebSocket subprotocol was offered, the server accepts [${supported.join(', ')}]`,
   );
-}
-
-/** Sends one message, text or bytes by its type; resolves when there is room for the next. Rejects with stream-closed. */
-export function pacedSend(socket: WebSocket, message: Uint8Array | string): Promise<void> {
-  return new Promise((resolve, reject) => {
-    if (socket.readyState !== socket.OPEN) {
-      reject(new SkeinError('stream-closed', 'the client closed the connection'));
-      return;
-    }
-    const wait = socket.bufferedAmount > BUFFERED_BYTES_HIGH;
-    socket.send(message, { binary: typeof message !== 'string' }, (error) => {
-      if (!wait) return;
-      if (error === undefined || error === null) resolve();
-      else reject(new SkeinError('stream-closed', error.message));
-    });
-    if (!wait) resolve();
-  });
 }

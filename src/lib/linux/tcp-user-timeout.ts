@@ -23,8 +23,8 @@ function load(): SetOption {
 }
 
 /**
- * Sets TCP_USER_TIMEOUT, in milliseconds, on a plain TCP socket. Returns false when it could not be
- * set (not Linux, or the socket is closed): the kernel's default then applies.
+ * Sets TCP_USER_TIMEOUT, in milliseconds, on a TCP or TLS socket; 0 is the kernel's default.
+ * Returns false when it could not be set (not Linux, or the socket is closed).
  */
 export function setTcpUserTimeout(socket: Socket, timeoutMs: number): boolean {
   if (process.platform !== 'linux') return false;

@@ -95,10 +95,15 @@ for (const [transport, env] of TRANSPORTS) {
 
   t.test(`streams: kubectl port-forward over ${transport}`, async (t) => {
     const { server } = await withPod(t);
-    const child = spawn('/usr/bin/kubectl', [...server.kubectlBase, 'port-forward', 'one', ':80'], {
+    const args = [...server.kubectlBase, 'port-forward', 'one', ':80', '-v=4'];
+    const child = spawn('/usr/bin/kubectl', args, {
       env: { ...server.kubectlEnv, ...env },
     });
     t.teardown(() => child.kill());
+    let log = '';
+    child.stderr.on('data', (data) => {
+      log += String(data);
+    });
     const [line] = (await once(child.stdout, 'data')) as [Buffer];
     const port = Number(/127\.0\.0\.1:(\d+)/.exec(line.toString())?.[1]);
     for (const text of ['first', 'x'.repeat(1_000_000)]) {
@@ -109,6 +114,7 @@ for (const [transport, env] of TRANSPORTS) {
       t.equal(got.length, text.length, 'what is sent comes back');
       t.equal(got.slice(0, 5), text.slice(0, 5));
     }
+    t.notMatch(log, /fallback/i, 'kubectl did not need its other transport');
   });
 }
 

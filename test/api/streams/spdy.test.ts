@@ -7,14 +7,13 @@ import { SpdyConnection, type SpdyStream } from '../../../src/api/streams/spdy/c
 import {
   CONTROL,
   dataFrame,
-  FRAME_HEAD_BYTES,
   pingFrame,
-  readHead,
   rstStreamFrame,
 } from '../../../src/api/streams/spdy/frames.ts';
 import { HeaderCodec, SPDY_DICTIONARY } from '../../../src/api/streams/spdy/headers.ts';
 import { systemClock } from '../../../src/lib/clock.ts';
 import { until } from '../../support/until.ts';
+import { SpdyClient } from './spdy-client.ts';
 
 /** Two ends of a byte pipe. */
 function pipe(): [Duplex, Duplex] {
@@ -34,50 +33,6 @@ function pipe(): [Duplex, Duplex] {
   return ends;
 }
 
-class Client {
-  readonly #deflate = createDeflate({ dictionary: SPDY_DICTIONARY, flush: constants.Z_SYNC_FLUSH });
-  readonly end: Duplex;
-  readonly frames: { head: ReturnType<typeof readHead>; body: Buffer }[] = [];
-  #held = Buffer.alloc(0);
-
-  constructor(end: Duplex) {
-    this.end = end;
-    end.on('error', () => undefined);
-    end.on('data', (chunk: Buffer) => {
-      this.#held = Buffer.concat([this.#held, chunk]);
-      for (;;) {
-        if (this.#held.length < FRAME_HEAD_BYTES) return;
-        const head = readHead(this.#held);
-        if (this.#held.length < FRAME_HEAD_BYTES + head.length) return;
-        const body = this.#held.subarray(FRAME_HEAD_BYTES, FRAME_HEAD_BYTES + head.length);
-        this.frames.push({ head, body });
-        this.#held = this.#held.subarray(FRAME_HEAD_BYTES + head.length);
-      }
-    });
-  }
-
-  async synStream(id: number, headers: Record<string, string>, fin = false): Promise<Buffer> {
-    const entries = Object.entries(headers);
-    const word = (value: number) => {
-      const bytes = Buffer.alloc(4);
-      bytes.writeUInt32BE(value);
-      return bytes;
-    };
-    const pairs = entries.flat().flatMap((text) => [word(text.length), Buffer.from(text)]);
-    const block = await new Promise<Buffer>((resolve) => {
-      this.#deflate.write(Buffer.concat([word(entries.length), ...pairs]), () =>
-        resolve(this.#deflate.read() as Buffer),
-      );
-    });
-    const frame = Buffer.concat([Buffer.alloc(18), block]);
-    frame.writeUInt16BE(0x8003, 0);
-    frame.writeUInt16BE(CONTROL.synStream, 2);
-    frame.writeUInt32BE((fin ? 0x0100_0000 : 0) | (10 + block.length), 4);
-    frame.writeUInt32BE(id, 8);
-    return frame;
-  }
-}
-
 function start(t: Test, options: { streamsMax?: number } = {}) {
   const [serverEnd, clientEnd] = pipe();
   const streams: SpdyStream[] = [];
@@ -88,7 +43,7 @@ function start(t: Test, options: { streamsMax?: number } = {}) {
   );
   const over = connection.run();
   t.teardown(() => connection.abort());
-  return { client: new Client(clientEnd), streams, over, serverEnd };
+  return { client: new SpdyClient(clientEnd), streams, over, serverEnd };
 }
 
 t.test('spdy: the dictionary is the one of the draft', async (t) => {

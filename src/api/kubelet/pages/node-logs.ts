@@ -5,9 +5,9 @@ import type { Clock } from '../../../lib/clock.ts';
 import { messageOf } from '../../../lib/errors.ts';
 import { drained } from '../../http/drain.ts';
 import type { Exchange } from '../../http/exchange.ts';
+import { allowPauses, READER_PATIENCE_MS } from '../../http/paused-readers.ts';
 import { send } from '../../http/respond.ts';
 import { failure, unavailable } from '../../status.ts';
-import { READER_PATIENCE_MS } from '../../streams/log.ts';
 
 export const LOGS_PAGE = 'logs';
 
@@ -36,6 +36,7 @@ export async function serveNodeLogs(
     return;
   }
   exchange.withoutDeadline();
+  allowPauses(request);
   response.writeHead(200, ['Content-Type', TEXT, 'Cache-Control', 'no-cache, private']);
   if (request.method === 'HEAD') {
     response.end();
@@ -53,9 +54,9 @@ export async function serveNodeLogs(
       part = await internals.log(node, path, offset);
     }
     response.end();
-  } catch {
-    // The client recognizes an incomplete file by the closed connection.
-    response.destroy();
+  } catch (error) {
+    // The client recognizes an incomplete file by the reset, which over HTTP/2 needs an error.
+    response.destroy(new Error(messageOf(error)));
   }
 }
 

@@ -9,7 +9,9 @@ import type { Duplex } from 'node:stream';
 import type { Clock } from '../../../lib/clock.ts';
 import { messageOf, SkeinError } from '../../../lib/errors.ts';
 import { drained } from '../../http/drain.ts';
+import { READER_PATIENCE_MS } from '../../http/paused-readers.ts';
 import { ByteChannel } from '../byte-channel.ts';
+import { ORDERLY_CLOSE, PROBE_MS, probeDuring } from '../lifetime.ts';
 import {
   CONTROL,
   dataFrame,
@@ -56,7 +58,8 @@ const CONTROL_BYTES_MAX = 64 * 1024;
 /** Maximum payload of sent data frames. */
 const DATA_BYTES_MAX = 32 * 1024;
 const WINDOW_UPDATE_BYTES = 32 * 1024;
-const DRAIN_DEADLINE_MS = 3_600_000;
+/** The server's pings have even IDs. */
+const PROBE_ID = 2;
 
 type Open = {
   readonly stream: SpdyStream;
@@ -77,6 +80,10 @@ export class SpdyConnection {
   #encoding: Promise<unknown> = Promise.resolve();
   #lastStreamId = 0;
   #closed = false;
+  readonly #ending = new AbortController();
+  #hasGoAway = false;
+  /** Ends the reader's wait for room in a stream. */
+  #readOn: () => void = () => undefined;
 
   constructor(
     transport: Duplex,
@@ -86,10 +93,16 @@ export class SpdyConnection {
     this.#transport = transport;
     // Every stream that writes may wait for the socket to drain.
     transport.setMaxListeners(0);
+    transport.once('close', () => this.#readOn());
     this.#clock = components.clock;
     this.#onStream = components.onStream;
     this.#streamsMax = options.streamsMax ?? 512;
-    this.#drainDeadlineMs = options.drainDeadlineMs ?? DRAIN_DEADLINE_MS;
+    this.#drainDeadlineMs = options.drainDeadlineMs ?? READER_PATIENCE_MS;
+  }
+
+  /** Fires when the connection has ended; see `isOrderly`. */
+  get closed(): AbortSignal {
+    return this.#ending.signal;
   }
 
   /**
@@ -131,7 +144,14 @@ export class SpdyConnection {
     }
     const room = open.input.push(data);
     if (fin) this.#remoteEnded(streamId, open);
-    if (!room) await open.input.drained();
+    // Of a closed transport, only the chunk that is being read is left.
+    if (room || this.#transport.destroyed) return;
+    const wait = new Promise<void>((resolve) => {
+      this.#readOn = resolve;
+      void open.input.drained().then(resolve);
+    });
+    const pace = { clock: this.#clock, intervalMs: PROBE_MS };
+    await probeDuring(wait, pace, () => this.#send(pingFrame(PROBE_ID)));
   }
 
   /** @internal A whole control frame. Rejects when the protocol is broken. */
@@ -154,6 +174,7 @@ export class SpdyConnection {
       }
       case CONTROL.goAway:
         // The client opens no more streams; open ones continue to their end.
+        this.#hasGoAway = true;
         return;
       case CONTROL.settings:
       case CONTROL.windowUpdate:
@@ -226,8 +247,17 @@ export class SpdyConnection {
       }
       const piece = data.subarray(offset, offset + DATA_BYTES_MAX);
       if (!this.#send(dataFrame(id, piece, false))) {
-        await drained(this.#transport, this.#clock, { deadlineMs: this.#drainDeadlineMs });
+        await this.#drained();
       }
+    }
+  }
+
+  async #drained(): Promise<void> {
+    try {
+      await drained(this.#transport, this.#clock, { deadlineMs: this.#drainDeadlineMs });
+    } catch (error) {
+      this.#transport.destroy();
+      throw error;
     }
   }
 
@@ -253,7 +283,8 @@ export class SpdyConnection {
     const open = this.#streams.get(id);
     if (open === undefined) return;
     this.#streams.delete(id);
-    open.input.abort(new SkeinError('stream-closed', why));
+    // client-go also resets streams that it has ended, whose input is complete.
+    if (!open.remoteEnded) open.input.abort(new SkeinError('stream-closed', why));
   }
 
   #taken(streamId: number, bytes: number): void {
@@ -270,9 +301,11 @@ export class SpdyConnection {
 
   #end(error?: Error): void {
     this.#closed = true;
+    this.#ending.abort(this.#hasGoAway ? ORDERLY_CLOSE : error);
     for (const { input, remoteEnded } of this.#streams.values()) {
-      if (remoteEnded) continue;
-      input.abort(error ?? new SkeinError('stream-closed', 'the client closed the connection'));
+      if (remoteEnded || this.#hasGoAway) input.end();
+      else
+        input.abort(error ?? new SkeinError('stream-closed', 'the client closed the connection'));
     }
     this.#streams.clear();
     this.#codec.close();
