@@ -5,6 +5,7 @@ import { pipeline } from 'node:stream/promises';
 import { TOKEN_SUBPROTOCOL } from '../auth/authenticator.ts';
 import { unknownPath } from '../http/errors.ts';
 import { type Exchange, observerOf } from '../http/exchange.ts';
+import { allowPauses } from '../http/paused-readers.ts';
 import { joinUpgraded, requestHeaders, responseHeaders } from '../proxy/transport.ts';
 import { failure } from '../status.ts';
 import type { Backend } from './backend.ts';
@@ -45,6 +46,7 @@ export async function forward(
     throw error;
   }
   if (isLongRunning) {
+    allowPauses(request);
     response.flushHeaders();
     observerOf(response)?.onBegun(statusCode);
   }

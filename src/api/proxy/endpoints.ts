@@ -4,13 +4,14 @@
  */
 
 import type { ClientRequest, IncomingMessage } from 'node:http';
-import { type Duplex, pipeline } from 'node:stream';
+import { addAbortSignal, type Duplex, pipeline } from 'node:stream';
 import { connect as tlsConnect } from 'node:tls';
 import { http } from '../../lib/node-http.ts';
 import { unknownPath } from '../http/errors.ts';
 import type { Exchange } from '../http/exchange.ts';
 import { observerOf } from '../http/exchange.ts';
 import type { ResourcePath } from '../http/path.ts';
+import { allowPauses } from '../http/paused-readers.ts';
 import { warningValues } from '../http/respond.ts';
 import { type NodePagesComponents, serveNodePage } from '../kubelet/pages/node-pages.ts';
 import { admitStream, type PodComponents, streamsOf } from '../streams/pod-target.ts';
@@ -24,7 +25,13 @@ import {
   type TargetComponents,
   unreachable,
 } from './target.ts';
-import { ByteStream, joinUpgraded, requestHeaders, responseHeaders } from './transport.ts';
+import {
+  ByteStream,
+  failWithRequest,
+  joinUpgraded,
+  requestHeaders,
+  responseHeaders,
+} from './transport.ts';
 
 export type ProxyComponents = PodComponents & TargetComponents & NodePagesComponents;
 
@@ -61,6 +68,7 @@ export class ProxyEndpoints {
         : await serviceTarget(this.#components, exchange, at);
     await this.#admit(exchange, path);
     exchange.withoutDeadline();
+    allowPauses(exchange.request);
     const { signal } = exchange;
     const connection = await connectToPod(this.#components, target, signal);
     try {
@@ -146,8 +154,11 @@ function forward(exchange: Exchange, path: ResourcePath, connection: Duplex): Pr
       setHost: false,
       signal,
     });
-    outgoing.on('error', (error) => reject(unreachable(error)));
+    const onError = (error: Error) => reject(unreachable(error));
+    outgoing.on('error', onError);
     outgoing.on('response', (answer) => {
+      outgoing.off('error', onError);
+      failWithRequest(answer, outgoing);
       // A container may send an invalid response, such as a status code below 200.
       sendAnswer(exchange, answer, base).then(resolve, (error) => reject(unreachable(error)));
     });
@@ -175,9 +186,11 @@ async function sendAnswer(
   answer: IncomingMessage,
   base: string,
 ): Promise<void> {
-  const { request, response } = exchange;
+  const { request, response, signal } = exchange;
   const { statusCode = 0 } = answer;
   if (statusCode < 200) throw new Error(`it answered with status ${statusCode}`);
+  // An aborted request drops the unread rest of its response, which would then end as if complete.
+  addAbortSignal(signal, answer);
   const headers = responseHeaders(answer, base);
   sandbox(headers, exchange);
   if (exchange.warnings.length > 0)

@@ -3,12 +3,19 @@
  * credentials for this API are removed.
  */
 
-import type { IncomingHttpHeaders, IncomingMessage, OutgoingHttpHeaders } from 'node:http';
+import type {
+  ClientRequest,
+  IncomingHttpHeaders,
+  IncomingMessage,
+  OutgoingHttpHeaders,
+} from 'node:http';
+import type { Socket } from 'node:net';
 import { Duplex } from 'node:stream';
 import type { ByteDuplex } from '../../contracts/container-streams.ts';
 import { unmappedIp } from '../../lib/ip.ts';
 import { TOKEN_SUBPROTOCOL } from '../auth/authenticator.ts';
 import type { Exchange } from '../http/exchange.ts';
+import { READER_PATIENCE_MS } from '../http/paused-readers.ts';
 import { takeConnection } from '../streams/takeover.ts';
 
 /** RFC 9110, 7.6.1. */
@@ -26,7 +33,7 @@ const HOP_BY_HOP = [
 /** Credentials for the API server must not reach a container; pseudo-headers belong to HTTP/2. */
 const OURS = /^(authorization|expect|impersonate-.*|x-remote-.*|:.*)$/;
 
-/** Reads and writes `pipe`, with backpressure both ways; destroying it aborts the pipe. */
+/** Reads and writes `pipe`, with backpressure both ways. Destroying it early aborts the pipe. */
 export class ByteStream extends Duplex {
   readonly #pipe: ByteDuplex;
   readonly #input: AsyncIterator<Uint8Array>;
@@ -61,9 +68,20 @@ export class ByteStream extends Duplex {
   }
 
   override _destroy(error: Error | null, done: (error: Error | null) => void): void {
-    this.#pipe.abort();
+    // After both have ended, the last bytes may still be on their way to the pod's node.
+    if (!this.readableEnded || !this.writableFinished) this.#pipe.abort();
     done(error);
   }
+}
+
+/**
+ * Fails an incomplete response when its connection breaks. Node.js would end a body that has no
+ * declared length as if it were complete.
+ */
+export function failWithRequest(answer: IncomingMessage, request: ClientRequest): void {
+  request.on('error', (error) => {
+    if (!answer.complete) answer.destroy(error);
+  });
 }
 
 /** The request headers for the container. */
@@ -106,7 +124,7 @@ function endToEnd(given: IncomingHttpHeaders): OutgoingHttpHeaders {
   return headers;
 }
 
-/** Both sides have upgraded: copies bytes both ways until one side ends. */
+/** Both sides have upgraded: copies bytes both ways until both have ended or one side breaks. */
 export async function joinUpgraded(
   exchange: Exchange,
   answer: IncomingMessage,
@@ -121,14 +139,22 @@ export async function joinUpgraded(
   if (head.length > 0) client.write(head);
   const early = exchange.upgrade?.head;
   if (early !== undefined && early.length > 0) socket.write(early);
-  await new Promise<void>((resolve) => {
-    const end = () => {
-      client.destroy();
-      socket.destroy();
+  await Promise.all([copy(client, socket), copy(socket, client)]);
+}
+
+/** Passes on the bytes and the end of `from`; resolves when it has closed. */
+function copy(from: Duplex & Partial<Pick<Socket, 'setTimeout'>>, to: Duplex): Promise<void> {
+  return new Promise((resolve) => {
+    const onClose = () => {
+      // After a clean close, `to` still has bytes to write, and then closes by itself.
+      if (!from.readableEnded || !from.writableFinished) to.destroy();
       resolve();
     };
-    for (const side of [client, socket]) side.once('close', end).on('error', end);
-    client.pipe(socket);
-    socket.pipe(client);
+    if (from.destroyed) return onClose();
+    from.allowHalfOpen = true;
+    from.on('error', () => undefined).once('close', onClose);
+    // Nothing shows that a peer which has ended its half has gone, unless it is sent something.
+    from.once('end', () => from.setTimeout?.(READER_PATIENCE_MS, () => from.destroy()));
+    from.pipe(to);
   });
 }
