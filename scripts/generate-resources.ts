@@ -18,6 +18,7 @@ import { addOpenApiFacts, extractFacts, type FactsTable } from './resource-gener
 import { FIELD_TABLE, readFieldTable, renderFieldTable } from './resource-generator/field-table.ts';
 import { OLDER_VERSIONS } from './resource-generator/legacy-versions.ts';
 import { ModelReader } from './resource-generator/models.ts';
+import { addPodSecurityPolicy } from './resource-generator/pod-security-policy.ts';
 import { KIND_MAP, ROOTS } from './resource-generator/roots.ts';
 import { buildSchema, renderJson } from './resource-generator/schema.ts';
 import { renderTypes } from './resource-generator/types.ts';
@@ -55,6 +56,7 @@ async function render(facts: FactsTable): Promise<Record<string, string>> {
   const { schema, descriptions } = await buildSchema(new ModelReader(facts), facts, ROOTS);
   const types = formatted(renderTypes(schema, KIND_MAP));
   for (const older of OLDER_VERSIONS) deriveVersion(schema, descriptions, older);
+  addPodSecurityPolicy(schema, descriptions);
   return {
     [FIELD_TABLE.href]: renderFieldTable(readFieldTable(schema)),
     'kinds.ts': types,

@@ -50,6 +50,14 @@ export function describeProblems(
   return blocks.map(print).join('\n\n');
 }
 
+/** Advice that is no problem, with its remedies. */
+export function describeAdvice({
+  cause,
+  remedies,
+}: Pick<Explanation, 'cause' | 'remedies'>): string {
+  return print([`Advice: ${cause}`, ...remedies.flatMap(remedyLines)]);
+}
+
 /** `2 objects could not be observed`. */
 export function countUnobserved(count: number): string {
   return `${count} ${count === 1 ? 'object' : 'objects'} could not be observed`;

@@ -14,7 +14,7 @@ import {
   usesKubeconfig,
   withKubeconfig,
 } from './cluster-access.ts';
-import { describeExplanation, describeProblems, toJson } from './describe-why.ts';
+import { describeAdvice, describeExplanation, describeProblems, toJson } from './describe-why.ts';
 import { say, sayAside, sayVerbatim } from './output.ts';
 
 type Flags = AccessFlags & {
@@ -130,9 +130,15 @@ async function namespaceOf(asking: Asking): Promise<string> {
 }
 
 async function listProblems(asking: Asking): Promise<void> {
-  const { problems, problemCount, unobserved } = await askOverview(asking);
-  const answer = { problems, problemCount, ...(unobserved && { unobserved }) };
-  const text = describeProblems(answer, { isFiltered: asking.isRemote });
+  const { problems, problemCount, unobserved, settingAdvice } = await askOverview(asking);
+  const answer = {
+    problems,
+    problemCount,
+    ...(unobserved && { unobserved }),
+    ...(settingAdvice && { settingAdvice }),
+  };
+  const found = describeProblems(answer, { isFiltered: asking.isRemote });
+  const text = settingAdvice ? `${found}\n\n${describeAdvice(settingAdvice)}` : found;
   sayVerbatim(asking.output === 'json' ? toJson(answer) : text);
   if (problemCount > 0 || unobserved?.missedCount) process.exitCode = 1;
 }

@@ -152,6 +152,8 @@ export type Overview = {
   readonly unobserved?: Unobserved;
   /** A risk in how the cluster is set up. It is not counted as a problem. */
   readonly advice?: Pick<Explanation, 'cause' | 'remedies'>;
+  /** A setting that an upgraded cluster should change. It is not counted as a problem either. */
+  readonly settingAdvice?: Pick<Explanation, 'cause' | 'remedies'>;
   /** The last hour, the newest first, without the topic `scheduling`. */
   readonly timeline: readonly JournalEntry[];
 };

@@ -43,6 +43,8 @@ export type AnswerComponents = MemberSources &
     readonly journal: Pick<Journal, 'read'>;
     readonly clock: Clock;
     readonly status: () => NodeStatusReport;
+    /** See `ClusterState`. Default: false. */
+    readonly inheritsRemovedVersions?: () => boolean;
   };
 
 type Question<T> = (context: WhyContext) => Steps<T>;
@@ -122,7 +124,8 @@ export function createAnswers(
       .flatMap((topic) => journal.read({ topic }).filter(({ time }) => time >= since))
       .sort(newestFirst);
     const members = await describeMembers(components, status);
-    return { status, timeline, members, leadership: leadership(status) };
+    const inheritsRemovedVersions = components.inheritsRemovedVersions?.() ?? false;
+    return { status, timeline, members, leadership: leadership(status), inheritsRemovedVersions };
   }
 
   async function otherChecks(): Promise<OtherChecks> {

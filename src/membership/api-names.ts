@@ -1,7 +1,8 @@
 /**
- * The API's settings for the whole cluster: `--cluster-name`, `--tls-san`, `--api-address` and
- * `--service-node-port-range`. They are one record in the replicated state, which a node with such a
- * flag updates at its start. A cluster without these flags has no record, and release 0.2.0 ignores it.
+ * The API's settings for the whole cluster: `--cluster-name`, `--tls-san`, `--api-address`,
+ * `--service-node-port-range` and `--list-removed-versions`. They are one record in the replicated
+ * state, which a node with such a flag updates at its start. A cluster without these flags has no
+ * record, and release 0.2.0 ignores it.
  */
 
 import { isDeepStrictEqual } from 'node:util';
@@ -17,10 +18,12 @@ export type ApiNames = {
   readonly endpoint: { readonly address: string; readonly port: number } | null;
   /** Default: upstream's range. Release 0.4.0 ignores it, and keeps it when it writes the record. */
   readonly nodePorts?: PortRange;
+  /** See removed-versions.ts. Release 0.5.0 ignores it, and keeps it when it writes the record. */
+  readonly listRemovedVersions?: boolean;
 };
 
 export type NameSettings = Pick<NodeConfig, 'clusterName' | 'tlsSan' | 'apiAddress' | 'apiPort'> &
-  Partial<Pick<NodeConfig, 'serviceNodePortRange'>>;
+  Partial<Pick<NodeConfig, 'serviceNodePortRange' | 'listRemovedVersions'>>;
 
 export const API_NAMES_PREFIX = '/skein/api/';
 const RECORD_KEY = internalKey('api', 'names');
@@ -42,11 +45,12 @@ export function followApiNames(store: StoreReader, listener: () => void): () => 
 
 /** The names that this node's settings set. */
 export function givenNames(settings: NameSettings): Partial<ApiNames> {
-  const { clusterName, tlsSan, apiAddress: address, apiPort: port } = settings;
+  const { clusterName, tlsSan, apiAddress: address, apiPort: port, listRemovedVersions } = settings;
   return {
     ...(clusterName && { clusterName }),
     ...(tlsSan && { tlsSan }),
     ...(settings.serviceNodePortRange && { nodePorts: settings.serviceNodePortRange }),
+    ...(listRemovedVersions !== undefined && { listRemovedVersions }),
     ...(address !== undefined && { endpoint: address === '' ? null : { address, port } }),
   };
 }

@@ -25,6 +25,7 @@ import {
 import { refusedError } from '../membership/joining/own-identity.ts';
 import { Supersession } from '../membership/joining/superseded.ts';
 import { admitMembers } from '../membership/members.ts';
+import { UNLISTED_FROM_START_KEY } from '../membership/removed-versions.ts';
 import { smallestReplicaOf } from '../membership/replica-memory.ts';
 import { guardedRanges, SiteOverlaps } from '../membership/site-overlaps.ts';
 import { VotersFreeSpace } from '../membership/voters-free-space.ts';
@@ -120,7 +121,9 @@ export async function openCluster(
   const founding = !cluster.settled && cluster.founder;
   if (founding) {
     const key = config.secretsEncryption ? keyring.clusterKey : undefined;
-    state.initialize(encodeRecord(newRecord(key, DEFAULT_KINDS, clock.nowMs())));
+    state.initialize(encodeRecord(newRecord(key, DEFAULT_KINDS, clock.nowMs())), [
+      UNLISTED_FROM_START_KEY,
+    ]);
   }
   const supersession = new Supersession();
   const onRefused = refusalHandler(supersession, components, paths);

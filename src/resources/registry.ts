@@ -45,6 +45,7 @@ import { networkPolicyKind } from './networking/network-policy.ts';
 import { ipAddressKind, serviceCidrKind } from './networking/service-cidr.ts';
 import { runtimeClassKind } from './node/runtime-class.ts';
 import { podDisruptionBudgetKind } from './policy/pod-disruption-budget.ts';
+import { podSecurityPolicyKind } from './policy/pod-security-policy.ts';
 import { clusterRoleKind, roleKind } from './rbac/role.ts';
 import { clusterRoleBindingKind, roleBindingKind } from './rbac/role-binding.ts';
 import { deviceClassKind } from './resource/device-class.ts';
@@ -85,6 +86,7 @@ export const allKinds: readonly ResourceKind[] = [
   erase(cronJobKind),
   erase(jobKind),
   erase(podDisruptionBudgetKind),
+  erase(podSecurityPolicyKind),
   erase(endpointSliceKind),
   erase(leaseKind),
   erase(customResourceDefinitionKind),

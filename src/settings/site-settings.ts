@@ -81,6 +81,14 @@ export const SITE_SETTINGS = {
     fallback: () => undefined,
     read: optional(portRange),
   },
+  listRemovedVersions: {
+    describe:
+      'list the API versions that Kubernetes has removed, such as extensions/v1beta1, to every client and not only to kubectl and Helm; they are served either way. Setting it on one node sets it for all',
+    shownDefault:
+      "the cluster's present value; false in a new cluster, true in one from 0.5.0 or earlier",
+    fallback: () => undefined,
+    read: optional(trueOrFalse),
+  },
   writeKubeconfig: {
     describe:
       "add an administrator's context to ~/.kube/config of the user who starts the node; a service without HOME never does",

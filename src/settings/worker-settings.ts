@@ -16,6 +16,7 @@ const OF_REPLICAS: readonly SettingKey[] = [
   'clusterName',
   'tlsSan',
   'serviceNodePortRange',
+  'listRemovedVersions',
   'disableAdmissionPlugins',
   'enableAdmissionPlugins',
   'loadBalancerAddresses',

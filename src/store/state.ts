@@ -267,9 +267,9 @@ export class StoreState implements StateMachine, StoreReader {
 
   /**
    * Initializes the state of a new cluster: `record` is current from its first entry on, and no
-   * Secret is ever written unencrypted.
+   * Secret is ever written unencrypted. `marks` are keys that exist from the start too.
    */
-  initialize(record: Uint8Array): void {
+  initialize(record: Uint8Array, marks: readonly Key[] = []): void {
     invariant(this.#appliedIndex === 0 && this.#revision === 0, 'a state is founded when empty');
     const put = {
       op: 'put',
@@ -278,6 +278,8 @@ export class StoreState implements StateMachine, StoreReader {
       revisionOffset: -1,
     } as const;
     this.#operate(put, 1 as Revision);
+    for (const key of marks)
+      this.#operate({ ...put, key, value: Buffer.from('{}') }, 1 as Revision);
     this.encryption.adopt(record, 0);
   }
 

@@ -5,12 +5,14 @@ import { admissionSuite } from './api/admission.ts';
 import { badInputSuite } from './api/bad-input.ts';
 import { clientLibrarySuite } from './api/client-library.ts';
 import { customResourcesSuite } from './api/custom-resources.ts';
+import { discoverySuite } from './api/discovery.ts';
 import { permissionsSuite } from './api/permissions.ts';
 import { runSuites, type Suites } from './support/suites.ts';
 
 const SUITES: Suites = {
   // First: it allows no error in the logs.
   'bad-input': badInputSuite,
+  discovery: discoverySuite,
   permissions: permissionsSuite,
   'custom-resources': customResourcesSuite,
   'client-library': clientLibrarySuite,

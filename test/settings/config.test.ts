@@ -113,6 +113,7 @@ const BAD: Readonly<Record<string, readonly [readonly unknown[], RegExp]>> = {
   cloudProvider: [['aws'], /one of external/],
   providerId: [[7], /non-empty text/],
   serviceNodePortRange: [['80', '9-8', '0-9', '1-65536'], /ports like/],
+  listRemovedVersions: [['ja'], /one of true, false/],
   fleetPort: [['0', 70_000], /1 to 65535/],
   meshPort: [['0', 70_000, null], /1 to 65535|non-empty text/],
   peers: [

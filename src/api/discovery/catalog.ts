@@ -155,6 +155,11 @@ export function fixedKinds(kinds: readonly ResourceKind[]): KindSource {
   return { generation: 0, kinds: () => kinds };
 }
 
+/** True for the groups of Kubernetes' own API server. */
+export function isBuiltInGroup(group: string): boolean {
+  return group === REPLACED_GROUP || GROUP_ORDER.includes(group);
+}
+
 /** Orders groups as they are listed. */
 export function compareGroups(a: string, b: string): number {
   return rank(a) - rank(b) || (a < b ? -1 : 1);

@@ -14,6 +14,7 @@ import {
   type KindCatalog,
   priorityOf,
 } from './catalog.ts';
+import { isRemovedVersion } from './removed-versions.ts';
 import { allGroups, type ResourceEntry, resourceEntries } from './resource-entries.ts';
 
 /** A document and its ETag. */
@@ -43,10 +44,17 @@ export class DiscoveryDocuments {
   readonly #remote: () => readonly RemoteVersion[];
   /** What the documents were made of, compared by identity. */
   #sources: readonly unknown[] = [];
+  readonly #listsRemoved: boolean;
 
-  constructor(catalog: KindCatalog, remote: () => readonly RemoteVersion[]) {
+  /** `listsRemoved`: the lists of groups and versions include those of `isRemovedVersion`. */
+  constructor(
+    catalog: KindCatalog,
+    remote: () => readonly RemoteVersion[],
+    { listsRemoved }: { readonly listsRemoved: boolean },
+  ) {
     this.#catalog = catalog;
     this.#remote = remote;
+    this.#listsRemoved = listsRemoved;
   }
 
   /**
@@ -99,7 +107,7 @@ export class DiscoveryDocuments {
       kind: 'APIGroupDiscoveryList',
       apiVersion: `apidiscovery.k8s.io/${version}`,
       metadata: {},
-      items: mergeGroups(allGroups(this.#catalog), this.#remote())
+      items: this.#listedGroups()
         .filter(({ group }) => (group === '') === core)
         .map(({ group, versions }) => ({
           metadata: group === '' ? {} : { name: group },
@@ -127,9 +135,17 @@ export class DiscoveryDocuments {
 
   /** All groups but the core group, in order. */
   namedGroups(): readonly Group[] {
-    return mergeGroups(allGroups(this.#catalog), this.#remote()).filter(
-      ({ group }) => group !== '',
-    );
+    return this.#listedGroups().filter(({ group }) => group !== '');
+  }
+
+  #listedGroups(): readonly Group[] {
+    const local = allGroups(this.#catalog).flatMap(({ group, versions }) => {
+      const listed = versions.filter(
+        (version) => this.#listsRemoved || !isRemovedVersion(this.#catalog, group, version),
+      );
+      return listed.length === 0 ? [] : [{ group, versions: listed }];
+    });
+    return mergeGroups(local, this.#remote());
   }
 
   #aggregatedVersion(group: string, version: string): object {

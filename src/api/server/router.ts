@@ -18,6 +18,7 @@ import type { TokenVerification } from '../auth/service-account-tokens.ts';
 import type { BuiltInMetrics } from '../custom-metrics/built-in.ts';
 import type { Serving } from '../discovery/catalog.ts';
 import { DiscoveryDocuments, type Document } from '../discovery/documents.ts';
+import { appliesManifests } from '../discovery/removed-versions.ts';
 import { verbsServed } from '../discovery/resource-entries.ts';
 import { readBody } from '../http/body.ts';
 import { decodeBody } from '../http/decode.ts';
@@ -62,6 +63,7 @@ export type RouterComponents = ServerParts & {
   readonly flows: FlowGate;
   readonly bodies: RequestBodyBudget;
   readonly diagnostics: DiagnosticRoutes;
+  readonly listsRemovedVersions: () => boolean;
 };
 
 type DiscoveryPath = Exclude<ApiPath, { kind: 'resource' | 'other' }>;
@@ -72,12 +74,15 @@ type Asked = { readonly attributes: ResourceAttributes; readonly decision?: Deci
 /** Routes requests of authenticated users. */
 export class Router {
   readonly #components: RouterComponents;
-  readonly #discovery: DiscoveryDocuments;
+  /** Discovery with the removed API versions, and without them. */
+  readonly #discovery: Readonly<Record<'all' | 'current', DiscoveryDocuments>>;
   readonly #cohorts = new Cohorts();
 
   constructor(components: RouterComponents) {
     this.#components = components;
-    this.#discovery = new DiscoveryDocuments(components.catalog, () => this.#backends());
+    const documents = (listsRemoved: boolean) =>
+      new DiscoveryDocuments(components.catalog, () => this.#backends(), { listsRemoved });
+    this.#discovery = { all: documents(true), current: documents(false) };
   }
 
   /** Serves a request; sets `labels` as soon as it is classified. Rejects with ApiError. */
@@ -299,22 +304,30 @@ export class Router {
     const found =
       form.aggregated === undefined
         ? this.#olderDocument(exchange, path)
-        : this.#discovery.aggregated(isCore, form.aggregated);
+        : this.#discoveryFor(exchange).aggregated(isCore, form.aggregated);
     if (found === undefined) throw unknownPath();
-    const document = form.protobuf ? this.#discovery.inProtobuf(found) : found;
+    const document = form.protobuf ? this.#discovery.all.inProtobuf(found) : found;
     return sendDocument(exchange, document, { contentType: discoveryType(form) });
+  }
+
+  #discoveryFor({ request }: Exchange): DiscoveryDocuments {
+    const listsAll = this.#components.listsRemovedVersions() || appliesManifests(request.headers);
+    return listsAll ? this.#discovery.all : this.#discovery.current;
   }
 
   #olderDocument(exchange: Exchange, path: DiscoveryPath): Document | undefined {
     switch (path.kind) {
       case 'core-versions':
-        return this.#discovery.coreVersions(reachedAt(exchange));
+        return this.#discovery.all.coreVersions(reachedAt(exchange));
       case 'groups':
-        return this.#discovery.groups();
+        return this.#discoveryFor(exchange).groups();
       case 'group':
-        return this.#discovery.group(path.group);
+        // A group that is not listed still answers at its own path.
+        return (
+          this.#discoveryFor(exchange).group(path.group) ?? this.#discovery.all.group(path.group)
+        );
       default:
-        return this.#discovery.resources(path.group, path.version);
+        return this.#discovery.all.resources(path.group, path.version);
     }
   }
 
@@ -329,7 +342,7 @@ export class Router {
     }
     if (serveIssuer(exchange, path, this.#components.issuer)) return;
     if (path !== '/') throw unknownPath();
-    const groups = this.#discovery.namedGroups();
+    const groups = this.#discoveryFor(exchange).namedGroups();
     const paths = groups.flatMap(({ group, versions }) => [
       `/apis/${group}`,
       ...versions.map((version) => `/apis/${group}/${version}`),

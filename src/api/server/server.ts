@@ -69,6 +69,8 @@ export type ApiServerComponents = Omit<MetricsPagesComponents, 'catalog' | 'stor
   readonly console?: ConsoleGate | undefined;
   /** Default: `why` and /skein/v1 are not found. */
   readonly diagnostics?: DiagnosticRoutes;
+  /** Whether discovery lists the removed API versions to every client. Default: it does. */
+  readonly listsRemovedVersions?: (() => boolean) | undefined;
   /** Selects endpoints of services. Default: seeded from the system's entropy. */
   readonly random?: Random;
   readonly logger: Logger;
@@ -161,6 +163,7 @@ function createHandler(
     issuer: components.issuer,
     metrics: new MetricsPages({ ...components, catalog }, options.skeinVersion),
     builtInMetrics: components.builtInMetrics ?? new BuiltInMetrics(components),
+    listsRemovedVersions: components.listsRemovedVersions ?? (() => true),
     bodies: new RequestBodyBudget(),
     diagnostics: components.diagnostics ?? { serveWhy: notServed, servePath: notServed },
     clock,

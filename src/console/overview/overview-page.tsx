@@ -35,16 +35,17 @@ export function OverviewPage() {
           leader,
           timeline,
           advice,
+          settingAdvice,
           unobserved,
         }) => (
           <>
             <Problems problems={problems} count={problemCount} unobserved={unobserved} />
-            {advice && (
-              <section class="card why finding warning" aria-label="Advice">
-                <Cause severity="warning" reason="Advice" cause={advice.cause} />
-                <Remedies remedies={advice.remedies} />
+            {[advice ?? [], settingAdvice ?? []].flat().map(({ cause, remedies }) => (
+              <section key={cause} class="card why finding warning" aria-label="Advice">
+                <Cause severity="warning" reason="Advice" cause={cause} />
+                <Remedies remedies={remedies} />
               </section>
-            )}
+            ))}
             {workloads.length > 0 && <Workloads counts={workloads} />}
             <div class="columns">
               {members.length > 0 && (

@@ -34,6 +34,8 @@ export type ClusterState = {
   readonly leadership: Explanation;
   /** Absent if the other replicas were not asked. */
   readonly otherChecks?: OtherChecks;
+  /** True if discovery lists removed API versions only because an older release did. */
+  readonly inheritsRemovedVersions?: boolean;
   /** The newest first. */
   readonly timeline: readonly JournalEntry[];
 };
@@ -44,6 +46,16 @@ const TIMELINE_MAX = 100;
  * warning of `priority` may never have any effect.
  */
 const UNLISTED_CHECKS: ReadonlySet<string> = new Set(['quorum', 'priority']);
+
+const REMOVED_VERSIONS: NonNullable<Overview['settingAdvice']> = {
+  cause:
+    'As before its upgrade, this cluster lists API versions that Kubernetes has removed. Programs such as Argo CD then see Deployments and Ingresses twice, and prune only some of them',
+  remedies: [
+    {
+      text: 'Put "listRemovedVersions: false" into config.yaml of one replica, and restart it; kubectl and Helm still apply old manifests. "true" keeps the list, and ends this advice',
+    },
+  ],
+};
 
 const nodeRef = (name: string) => refTo('Node', undefined, name);
 
@@ -86,6 +98,8 @@ export function composeOverview(state: ClusterState, survey: Survey, access: Rea
     ...(witnesses.length > 0 && { witnesses }),
     ...(unobserved && { unobserved }),
     ...(advice && { advice }),
+    ...(state.inheritsRemovedVersions &&
+      access.mayRead(nodeRef('')) && { settingAdvice: REMOVED_VERSIONS }),
     timeline: timeline.take(TIMELINE_MAX).toArray(),
   };
 }

@@ -17,6 +17,7 @@ import type { ClusterKeys } from '../../encryption/key-set.ts';
 import type { Keyring } from '../../encryption/keyring.ts';
 import { VERSION } from '../../lib/version.ts';
 import { certificateNames } from '../../membership/api-names.ts';
+import { readRemovedVersions } from '../../membership/removed-versions.ts';
 import { allKinds } from '../../resources/registry.ts';
 import { listenAddress } from '../../settings/own-addresses.ts';
 import type { NodeConfig } from '../../settings/settings.ts';
@@ -87,6 +88,7 @@ export async function startApi(
     {
       ...served,
       console: gate,
+      listsRemovedVersions: () => readRemovedVersions(store) !== 'unlisted',
       issuer: tokens.issuer,
       logger: log.child({ part: 'api' }),
     },

@@ -12,6 +12,7 @@ import { readApiNames } from '../../membership/api-names.ts';
 import { clusterAddressesOf } from '../../membership/cluster-addresses.ts';
 import { memberOfNode, readAllNodes, readMembers } from '../../membership/members.ts';
 import { isMetered } from '../../membership/metered.ts';
+import { readRemovedVersions } from '../../membership/removed-versions.ts';
 import { cidrsOf } from '../../settings/cluster-cidrs.ts';
 import { splitHostPort } from '../../settings/setting-readers.ts';
 import type { NodeContext } from '../context.ts';
@@ -53,6 +54,7 @@ export function startNodeDiagnostics(
         const apiPort = (api && splitHostPort(api).port) || config.apiPort;
         return { apiPort, isMetered: isMetered(core, config, node) };
       },
+      inheritsRemovedVersions: () => readRemovedVersions(store) === 'inherited',
       servers: () => apiServers(store, config.apiPort),
       runtime: createDockerRuntime({ socketPath: config.dockerSocket, clock, random }),
       network: { networkPolicy: config.networkPolicy, ...cidrsOf(cluster) },

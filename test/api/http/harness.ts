@@ -82,6 +82,7 @@ export type HarnessOptions = Partial<Omit<ApiServerOptions, 'tls' | 'port'>> & {
   /** A feature's routes, by their whole path. */
   readonly paths?: Readonly<Record<string, ServePath>>;
   readonly leads?: () => boolean;
+  readonly listsRemovedVersions?: () => boolean;
   readonly leaseReaders?: NodeLeaseReaders;
   readonly openSite?: ApiServerComponents['openSite'];
   readonly audit?: AuditLog;
@@ -181,6 +182,7 @@ export async function startServer(t: Test, options: HarnessOptions = {}): Promis
     streamsFor = () => undefined,
     health = [],
     leads = () => true,
+    listsRemovedVersions,
     leaseReaders,
     wrap,
     lookups = [],
@@ -291,6 +293,7 @@ export async function startServer(t: Test, options: HarnessOptions = {}): Promis
       },
       health,
       leads,
+      listsRemovedVersions,
       leaseReaders,
       audit,
       openSite,

@@ -152,6 +152,7 @@ export const SAMPLES: Readonly<Record<string, object>> = {
     },
   },
   PodDisruptionBudget: { spec: { selector: SELECTOR, minAvailable: 1 } },
+  PodSecurityPolicy: { spec: { runAsUser: { rule: 'RunAsAny' } } },
   PodTemplate: { template: TEMPLATE },
   PriorityClass: { value: 5 },
   PriorityLevelConfiguration: {

@@ -105,6 +105,12 @@ t.test(
     t.strictSame(await why('leader'), { lines: ['Unknown: a leads'], code: 1 });
     leader.reason = 'NotProbed';
     t.strictSame(await why('leader'), { lines: ['Unknown: a leads'], code: 0 });
+    const settingAdvice = { cause: 'A setting is old', remedies: [{ text: 'Change it' }] };
+    overview = { problems: [], problemCount: 0, settingAdvice };
+    t.match(await why(), {
+      lines: [/^No problems/, '', /^Advice: A setting/, /Change it/],
+      code: 0,
+    });
     const unobserved = { count: 2, missedCount: 0, objects: [BROKEN] };
     overview = { problems: [], problemCount: 0, unobserved };
     t.strictSame(await why(), {

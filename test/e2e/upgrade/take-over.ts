@@ -8,6 +8,7 @@ import type { Test } from 'tap';
 import type { BackupRun } from '../../../src/features/backups/kinds/backup-run.ts';
 import { VERSION } from '../../../src/lib/version.ts';
 import { sftpRepository } from '../../support/repositories.ts';
+import { advisedSetting, listedGroups } from '../api/discovery.ts';
 import { runCases } from '../replicated-volumes/cases.ts';
 import { losePrimary } from '../replicated-volumes/host-loss.ts';
 import type { VolumeLab } from '../replicated-volumes/volume-lab.ts';
@@ -83,6 +84,8 @@ async function upgrade(t: Test, lab: VolumeLab, takeOver: TakeOver): Promise<voi
   t.strictSame(await containers(), before, 'no container was restarted');
   t.equal(await shop.noticeName(), notice, "the upgrade has not changed a Bundle's pod template");
   t.strictSame(await writer.disruptions(), [], 'no write has failed');
+  t.ok((await listedGroups(lab.cluster)).includes('extensions'), 'discovery keeps its list');
+  t.match(await advisedSetting(lab.cluster, 'node1'), 'listRemovedVersions: false');
 
   // The remaining replica has a quorum only with the witness.
   await losePrimary(t, writer, 'cutPower');

@@ -24,6 +24,7 @@ const RESOURCES: Readonly<Record<string, string>> = {
   HelmChartConfig: 'helmchartconfigs.helm.cattle.io',
   BackupSchedule: 'backupschedules.skein.io',
   CiliumNetworkPolicy: 'ciliumnetworkpolicies.cilium.io',
+  PodPreset: 'podpresets.settings.k8s.io',
   PodSecurityPolicy: 'podsecuritypolicies.policy',
 };
 
@@ -56,7 +57,7 @@ const controlledBy = (kind: string, apiVersion = 'apps/v1') => ({
 });
 
 function planOf(old: readonly Saved[], present: readonly Saved[] = NODES, id = 'old'): Plan {
-  const served = old.filter(({ resource }) => !resource.startsWith('podsecurity'));
+  const served = old.filter(({ resource }) => !resource.startsWith('podpresets'));
   const versions = new Map(served.map(({ resource }) => [resource, ['v1']]));
   return planImport({
     source: inventoryOf({ id, objects: old, versions, unread: [] }),
@@ -116,7 +117,8 @@ t.test('import plan: each object gets its fate', async (t) => {
     [object('HelmChartConfig kube-system/traefik'), 'unsupported', /middlewares/],
     [object('CiliumNetworkPolicy shop/closed'), 'unsupported', /nothing enforces/],
     [object('BackupSchedule nightly'), 'unsupported', /both clusters/],
-    [object('PodSecurityPolicy strict'), 'unsupported', /does not serve PodSecurityPolicy/],
+    [object('PodSecurityPolicy strict'), 'unsupported', /nothing enforces.*pod-security/],
+    [object('PodPreset shop/proxy'), 'unsupported', /does not serve PodPreset/],
   ];
   for (const [saved, fate, reason] of cases) {
     const plan = planOf([saved]);

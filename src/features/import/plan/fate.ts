@@ -111,6 +111,8 @@ function whyImpossible(saved: Saved, source: Inventory): string | undefined {
   if (/\.(skein\.io|chaos-mesh\.org)$/.test(resource) && !SKEINS_RECORDS.test(resource))
     return 'it would act in both clusters; create it in Skein after the move';
   switch (resource) {
+    case 'podsecuritypolicies.policy':
+      return 'nothing enforces it in Skein; label its namespaces with pod-security.kubernetes.io/enforce';
     case 'volumesnapshots.snapshot.storage.k8s.io':
       return 'the data of snapshots is not copied; restore it to a claim in the old cluster first';
     case 'helmchartconfigs.helm.cattle.io':
