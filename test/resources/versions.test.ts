@@ -41,3 +41,22 @@ for (const kind of registry.kinds) {
     });
   }
 }
+
+t.test('versions: a conversion sets the numbers that only its own version requires', async (t) => {
+  for (const kind of registry.kinds) {
+    for (const served of kind.served) {
+      for (let seed = 0; seed < 10; seed++) {
+        const object = drawObject(kind.schema, generatorOf(seed)) as KubeObject;
+        object.metadata = { name: 'x' };
+        checkStructure(object, kind.schema);
+        kind.defaults?.(object);
+        checkStructure(object, kind.schema);
+        const shown = served.fromStorage(object);
+        // The check sets missing required fields to zero. Typed clients refuse an object without them.
+        const complete = structuredClone(shown);
+        checkStructure(complete, served.schema);
+        t.has(shown, complete, served.schema);
+      }
+    }
+  }
+});

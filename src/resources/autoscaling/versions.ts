@@ -97,6 +97,7 @@ function statusFromShort(autoscaler: Autoscaler): void {
     CONDITIONS,
   );
   if (status === undefined) return;
+  if (status.currentReplicas === 0) delete status.currentReplicas;
   const averageUtilization = status.currentCPUUtilizationPercentage;
   delete status.currentCPUUtilizationPercentage;
   if (Array.isArray(current)) {
@@ -123,6 +124,8 @@ function toShort(autoscaler: Autoscaler): void {
   putBehavior(autoscaler);
   const status: (HorizontalPodAutoscalerStatus & ShortStatus) | undefined = autoscaler.status;
   if (status === undefined) return;
+  // Required in autoscaling/v1, while autoscaling/v2 omits a zero.
+  status.currentReplicas ??= 0;
   const { currentMetrics = [], conditions = [] } = status;
   const measured = currentMetrics.find(({ resource }) => resource?.name === 'cpu');
   const percentage = measured?.resource?.current.averageUtilization;

@@ -167,6 +167,9 @@ function eventFromCore(event: Event): EventsEvent {
   }
   const shown = { ...fields, apiVersion: 'events.k8s.io/v1', kind: 'Event' } as EventsEvent;
   assignOptional(shown, 'eventTime', event.eventTime);
+  // Required in events.k8s.io, while the core group omits a zero.
+  if (shown.series !== undefined)
+    shown.series = { ...shown.series, count: shown.series.count ?? 0 };
   return shown;
 }
 
