@@ -45,6 +45,8 @@ export type FieldError = {
    * object has it too, or `excused`, which makes it a warning. Absent: see `refuseChange`.
    */
   readonly onUpdate?: 'refused' | 'excused';
+  /** Set by `addedRule`: a release has stored objects that break the rule. */
+  readonly isOfAddedRule?: true;
 };
 
 /** A column of `kubectl get`; priority 0 always shown, 1 with -o wide. */
@@ -76,6 +78,8 @@ export type StrategyContext = {
   readonly requester?: Requester;
   /** Sends the client a warning, about a field that is dropped for example. Absent: nobody is told. */
   readonly warn?: (text: string) => void;
+  /** True if admission may still change the object, which is prepared again then. Default: false. */
+  readonly isBeforeAdmission?: boolean;
 };
 
 /** A part of an object that is written through its own subresource, like status. */

@@ -4,19 +4,24 @@
  */
 
 import { TimeBudget } from '../../lib/event-loop/time-budget.ts';
-import { fieldErrorText, listedErrors } from '../../resources/common/field-errors.ts';
+import {
+  fieldErrorsMessage,
+  fieldErrorText,
+  listedErrors,
+} from '../../resources/common/field-errors.ts';
 import type { FieldError, KubeObject, Validators } from '../../resources/types.ts';
+import { isDerivedWrite } from '../admission/derived-writes.ts';
 import type { VerbRequest } from '../admission/types.ts';
 import { findErrors } from '../evaluation/evaluate.ts';
 import { collectErrors } from '../evaluation/tasks.ts';
 import { warnOnce } from '../objects/context.ts';
 import { invalid, subjectOf } from '../status.ts';
-import type { Target } from '../types.ts';
 
 /** Rejects with 422, one cause per error of a new object. */
 export async function validateNew(request: VerbRequest, object: KubeObject): Promise<void> {
   const { context, target } = request;
-  refuse(target, object, await findErrors(context.user, target, { validator: 'validate', object }));
+  const errors = await findErrors(context.user, target, { validator: 'validate', object });
+  refuse(request, object, errors);
   warn(request, object);
 }
 
@@ -51,10 +56,11 @@ export type ObjectChange = { readonly object: KubeObject; readonly old: KubeObje
  * accepted could not even lose its finalizers. An error with `onUpdate` is treated as that says.
  */
 export async function refuseChange(
-  { verbs, context, target }: VerbRequest,
+  request: VerbRequest,
   validator: ChangeValidator,
   { object, old }: ObjectChange,
 ): Promise<void> {
+  const { verbs, context, target } = request;
   const timeBudget = new TimeBudget(verbs.clock);
   const errorsOf = (state: KubeObject) =>
     typeof validator === 'string'
@@ -64,19 +70,25 @@ export async function refuseChange(
   const excused = found.filter(({ onUpdate }) => onUpdate === 'excused');
   for (const error of listedErrors(excused)) warnOnce(context, fieldErrorText(error));
   const errors = found.filter(({ onUpdate }) => onUpdate !== 'excused');
-  if (errors.every(({ onUpdate }) => onUpdate === 'refused')) return refuse(target, object, errors);
+  if (errors.every(({ onUpdate }) => onUpdate === 'refused'))
+    return refuse(request, object, errors);
   if (timeBudget.isSpent) await timeBudget.yieldNow();
   const before = new Set((await errorsOf(old)).map(fieldErrorText));
   refuse(
-    target,
+    request,
     object,
     errors.filter((error) => error.onUpdate === 'refused' || !before.has(fieldErrorText(error))),
   );
 }
 
 /** Throws 422 with one cause per error, if there are any. */
-function refuse(target: Target, object: KubeObject, errors: readonly FieldError[]): void {
+function refuse(request: VerbRequest, object: KubeObject, errors: readonly FieldError[]): void {
+  const { context, target } = request;
   if (errors.length === 0) return;
+  if (errors.every(({ isOfAddedRule }) => isOfAddedRule) && isDerivedWrite(request, object)) {
+    warnOnce(context, fieldErrorsMessage(errors));
+    return;
+  }
   // Objects are validated in the storage version, and upstream names its group.
   const subject = { ...subjectOf(target), group: target.kind.group };
   throw invalid(subject, object.metadata.name ?? '', errors);

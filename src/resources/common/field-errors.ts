@@ -170,3 +170,12 @@ const structureText = (value: object): string =>
 
 const shortened = (text: string): string =>
   text.length <= VALUE_CHARS_MAX ? text : `${text.slice(0, VALUE_CHARS_MAX)}...`;
+
+/**
+ * Marks the errors of a rule that an earlier release lacked. They are only warnings for what
+ * Skein's controllers derive from stored objects, such as the pods of a template, and for
+ * static pods.
+ */
+export function addedRule(errors: readonly FieldError[]): FieldError[] {
+  return errors.map((error) => ({ ...error, isOfAddedRule: true }));
+}

@@ -5,7 +5,10 @@ import { messageOf } from '../../../../src/lib/errors.ts';
 import { didYouMean } from '../../../../src/lib/near-miss.ts';
 import { readYaml } from '../../../../src/lib/read-yaml.ts';
 import { checkStructure } from '../../../../src/resources/common/decode.ts';
-import { fieldErrorsMessage } from '../../../../src/resources/common/field-errors.ts';
+import {
+  fieldErrorsMessage,
+  fieldErrorText,
+} from '../../../../src/resources/common/field-errors.ts';
 import { typeSchema } from '../../../../src/resources/common/schema.ts';
 import { takeAppArmorAnnotations } from '../../../../src/resources/core/pod/defaults.ts';
 import { podKind } from '../../../../src/resources/core/pod/pod.ts';
@@ -94,11 +97,13 @@ function onNode(
   };
   podKind.defaults?.(pod);
   takeAppArmorAnnotations(pod);
-  const errors = podKind.validate(pod);
+  const found = podKind.validate(pod);
+  // A static pod that an earlier release ran must still run after an upgrade.
+  const errors = found.filter(({ isOfAddedRule }) => !isOfAddedRule);
   if (errors.length > 0) return invalid(`invalid pod: ${fieldErrorsMessage(errors)}`);
   const reference = referenceOf(pod);
   if (reference !== undefined) return invalid(`static pods may not reference ${reference}`);
-  const fieldWarnings = [...ineffective, ...podWarnings(pod)];
+  const fieldWarnings = [...ineffective, ...found.map(fieldErrorText), ...podWarnings(pod)];
   return { kind: 'pod', pod: { ...pod, metadata: { ...pod.metadata, uid } }, fieldWarnings };
 }
 
