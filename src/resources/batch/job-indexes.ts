@@ -97,6 +97,15 @@ export class IndexSet {
     return count;
   }
 
+  /** The lowest index that is in both sets. */
+  firstCommon(other: IndexSet): number | undefined {
+    for (const [first, last] of this.#ranges) {
+      const range = other.#ranges[other.#positionOf(first)];
+      if (range !== undefined && range[0] <= last) return Math.max(first, range[0]);
+    }
+    return undefined;
+  }
+
   /** Formats the set as `1,3-5,7`. Three or more consecutive indexes become a range. */
   toString(): string {
     const textOf = ([first, last]: IndexRange) =>

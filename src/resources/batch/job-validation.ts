@@ -1,13 +1,7 @@
 /** Validation of Jobs, and of the Job templates of CronJobs. */
 
 import { isConditionTrue } from '../common/conditions.ts';
-import {
-  invalid,
-  invalidWithoutValue,
-  notSupported,
-  required,
-  tooLong,
-} from '../common/field-errors.ts';
+import { invalid, notSupported, required, tooLong } from '../common/field-errors.ts';
 import { matchesLabelSelector } from '../common/labels.ts';
 import { dnsLabelProblems } from '../common/names-validation.ts';
 import { isSoundSelector, validateLabelSelector } from '../common/selectors-validation.ts';
@@ -116,34 +110,19 @@ export function validateJobUpdate({ spec }: Job, { spec: old, status }: Job): Fi
   }
   // A client may omit the template. Nothing is then copied from it, and the comparison below
   // reports the template as changed.
-  const movable = old.suspend === true && [old, spec].every(({ template }) => template?.spec);
-  const placed = movable ? withPlacementOf(old.template, spec.template) : old.template;
-  const template = movable && !status?.active ? withResourcesOf(placed, spec.template) : placed;
+  const movable = isAtRest(old, status) && [old, spec].every(({ template }) => template?.spec);
+  const template = movable
+    ? withResourcesOf(withPlacementOf(old.template, spec.template), spec.template)
+    : old.template;
   errors.push(...fixed('spec.template', spec.template, template));
   for (const name of IMMUTABLE) errors.push(...fixed(`spec.${name}`, spec[name], old[name]));
   return errors;
 }
 
-/**
- * Validates a Job's status: no negative counts, no contradictory conditions, and no finished Job
- * that becomes unfinished.
- */
-export function validateJobStatus({ status }: Job, { status: old }: Job): FieldError[] {
-  const errors: FieldError[] = [];
-  for (const name of ['active', 'succeeded', 'failed', 'ready', 'terminating'] as const) {
-    errors.push(...validateNonNegative(status?.[name], `status.${name}`));
-  }
-  const holds = (from: Job['status'], type: string) => isConditionTrue({ status: from }, type);
-  const refuse = (why: string) => errors.push(invalidWithoutValue('status.conditions', why));
-  if (holds(status, 'Complete') && holds(status, 'Failed')) {
-    refuse('cannot set Complete=True and Failed=true conditions');
-  }
-  for (const type of ['Failed', 'Complete', 'FailureTarget']) {
-    if (holds(old, type) && !holds(status, type)) {
-      refuse(`cannot disable the terminal ${type}=True condition`);
-    }
-  }
-  return errors;
+/** True if a Job is suspended and has no active pod, and its controller will not start one. */
+function isAtRest({ suspend }: JobSpec, status: Job['status']): boolean {
+  const hasStopped = status?.startTime === undefined || isConditionTrue({ status }, 'Suspended');
+  return suspend === true && hasStopped && !status?.active;
 }
 
 /**
@@ -249,8 +228,8 @@ function restartErrors(spec: JobSpec, field: string): FieldError[] {
 }
 
 /**
- * `old` with the scheduling directives of `next` (KEP 2926): they are mutable while a Job is
- * suspended.
+ * `old` with the scheduling directives of `next` (KEP 2926): they are mutable once a suspended
+ * Job has no active pod.
  */
 function withPlacementOf(old: PodTemplateSpec, next: PodTemplateSpec): PodTemplateSpec {
   const { nodeSelector, tolerations, schedulingGates, affinity } = next.spec;

@@ -17,12 +17,8 @@ import { defaultTemplateOf } from '../core/pod/defaults.ts';
 import { nameWarnings, podWarnings } from '../core/pod/warnings.ts';
 import type { Job, JobSpec } from '../generated/kinds.ts';
 import { JOB_NAME_LABELS, JOB_UID_LABELS } from './job-indexes.ts';
-import {
-  validateIndexCount,
-  validateJob,
-  validateJobStatus,
-  validateJobUpdate,
-} from './job-validation.ts';
+import { validateJobStatus } from './job-status-validation.ts';
+import { validateIndexCount, validateJob, validateJobUpdate } from './job-validation.ts';
 
 /** Conditions for the STATUS column of `kubectl get`, by precedence. */
 const STATES = ['Complete', 'Failed', 'Suspended', 'FailureTarget', 'SuccessCriteriaMet'];

@@ -4,6 +4,7 @@ import t, { type Test } from 'tap';
 import type { Job, Pod } from '../../../../agents/common/kinds.ts';
 import { findCondition } from '../../../../src/resources/common/conditions.ts';
 import { FakeNodes, node, TestCluster } from '../support.ts';
+import { requireValidStatuses } from './status-rules.ts';
 
 const KEY = { namespace: 'default', name: 'work' };
 const RUNS_ON = undefined;
@@ -14,6 +15,7 @@ const indexOf = ({ metadata }: Pod) =>
 /** Runs a Job to its end. It has an index for each exit code, with which all its pods end. */
 async function run(t: Test, exitCodes: (number | undefined)[], spec: Partial<Job['spec']>) {
   const cluster = await TestCluster.start();
+  requireValidStatuses(t, cluster);
   const { client, clock } = cluster;
   const nodes = new FakeNodes(cluster);
   const started = new Map<string, number>();

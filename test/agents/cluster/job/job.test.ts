@@ -2,12 +2,14 @@ import t, { type Test } from 'tap';
 import type { Job, Pod } from '../../../../agents/common/kinds.ts';
 import { laggingClient } from '../lagging-client.ts';
 import { FakeNodes, node, TestCluster } from '../support.ts';
+import { requireValidStatuses } from './status-rules.ts';
 
 const KEY = { namespace: 'default', name: 'work' };
 
 /** Nodes whose pods end a while after they started: by default well. */
 async function start(t: Test, fails: (pod: Pod) => boolean = () => false, lagMs = 0, seed = 1) {
   const cluster = await TestCluster.start({ seed });
+  requireValidStatuses(t, cluster);
   if (lagMs > 0) {
     const { clock, random } = cluster;
     cluster.clientOfAgents = laggingClient(cluster.client, { clock, random, lagMs });

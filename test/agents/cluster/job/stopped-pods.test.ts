@@ -5,6 +5,7 @@ import type { Job, Pod } from '../../../../agents/common/kinds.ts';
 import { isoSeconds } from '../../../../src/lib/iso-seconds.ts';
 import { isConditionTrue } from '../../../../src/resources/common/conditions.ts';
 import { FakeNodes, node, TestCluster } from '../support.ts';
+import { requireValidStatuses } from './status-rules.ts';
 
 const KEY = { namespace: 'default', name: 'work' };
 const INDEXED = { completionMode: 'Indexed' };
@@ -16,6 +17,7 @@ const indexOf = (pod: Pod) => Number(noted(pod, 'completion-index'));
 /** Starts a Job whose pods run until the test ends them. */
 async function start(t: Test, spec: Partial<Job['spec']>) {
   const cluster = await TestCluster.start();
+  requireValidStatuses(t, cluster);
   const { client, clock } = cluster;
   const nodes = new FakeNodes(cluster);
   t.teardown(async () => {
