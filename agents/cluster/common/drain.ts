@@ -3,7 +3,7 @@
 import { ApiError, isConflict, isNotFound } from '../../../src/client/errors.ts';
 import { keyOf } from '../../../src/client/keys.ts';
 import type { Client } from '../../../src/client/types.ts';
-import { MIRROR_ANNOTATION } from '../../../src/resources/core/pod/validation/pod-spec.ts';
+import { MIRROR_ANNOTATION } from '../../../src/resources/core/pod/validation/pod-annotations.ts';
 import { mayEvictUnready, needsBudget } from '../../../src/resources/policy/evictable.ts';
 import type { Node, Pod, PodDisruptionBudget } from '../../common/kinds.ts';
 import { rebootNoteOf } from '../../common/node-maintenance.ts';

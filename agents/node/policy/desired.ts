@@ -9,7 +9,7 @@ import type { EventRecorder } from '../../../src/client/events.ts';
 import { formatKey, parseKey } from '../../../src/client/keys.ts';
 import type { Client, ObjectKey } from '../../../src/client/types.ts';
 import { familyOf } from '../../../src/lib/ip.ts';
-import { MIRROR_ANNOTATION } from '../../../src/resources/core/pod/validation/pod-spec.ts';
+import { MIRROR_ANNOTATION } from '../../../src/resources/core/pod/validation/pod-annotations.ts';
 import { currentPodCidrs, followPodRanges } from '../../common/pod-ranges.ts';
 import { NamespaceSizes } from '../common/namespace-sizes.ts';
 import type { Fragment } from '../common/nftables/table.ts';

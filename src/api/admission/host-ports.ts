@@ -7,7 +7,7 @@
 
 import { whyNoHostPort } from '../../contracts/cluster-addresses.ts';
 import { invalid } from '../../resources/common/field-errors.ts';
-import { MIRROR_ANNOTATION } from '../../resources/core/pod/validation/pod-spec.ts';
+import { MIRROR_ANNOTATION } from '../../resources/core/pod/validation/pod-annotations.ts';
 import type { ContainerPort, Pod, PodSpec, Service } from '../../resources/generated/kinds.ts';
 import type { FieldError } from '../../resources/types.ts';
 import { objectKey } from '../../store/keys.ts';

@@ -6,7 +6,7 @@
 
 import { sameMeaning } from '../../resources/common/equality.ts';
 import { isRestrictedLabel } from '../../resources/core/node-labels.ts';
-import { MIRROR_ANNOTATION } from '../../resources/core/pod/validation/pod-spec.ts';
+import { MIRROR_ANNOTATION } from '../../resources/core/pod/validation/pod-annotations.ts';
 import type {
   CertificateSigningRequest,
   Node,

@@ -4,7 +4,7 @@
  * refusing the pod at once.
  */
 
-import { MIRROR_ANNOTATION } from '../../resources/core/pod/validation/pod-spec.ts';
+import { MIRROR_ANNOTATION } from '../../resources/core/pod/validation/pod-annotations.ts';
 import type { Container, Pod, ServiceAccount, Volume } from '../../resources/generated/kinds.ts';
 import { namespacePrefix, objectKey } from '../../store/keys.ts';
 import type { Key, StoredObject, StoreWatch } from '../../store/types.ts';

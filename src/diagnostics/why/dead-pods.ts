@@ -11,7 +11,7 @@ import type {
   Quote,
 } from '../../contracts/last-lines.ts';
 import type { Clock } from '../../lib/clock.ts';
-import { MIRROR_ANNOTATION } from '../../resources/core/pod/validation/pod-spec.ts';
+import { MIRROR_ANNOTATION } from '../../resources/core/pod/validation/pod-annotations.ts';
 import type { Pod } from '../../resources/generated/kinds.ts';
 import type { Period, ReadAccess } from '../types.ts';
 import { shell } from './common/commands.ts';

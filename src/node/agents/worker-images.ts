@@ -13,7 +13,7 @@ import { SkeinError } from '../../lib/errors.ts';
 import { serveWorkerBlobs } from '../../mesh/blob-stream.ts';
 import type { Mesh, PeerId } from '../../mesh/types.ts';
 import { canonicalName } from '../../resources/core/pod/image-name.ts';
-import { MIRROR_ANNOTATION } from '../../resources/core/pod/validation/pod-spec.ts';
+import { MIRROR_ANNOTATION } from '../../resources/core/pod/validation/pod-annotations.ts';
 import type { Gateway } from '../../workers/replica/gateway.ts';
 import { type ClusterImages, nameIn } from './cluster-images.ts';
 import { FIND } from './image-sources.ts';

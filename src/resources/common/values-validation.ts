@@ -27,7 +27,7 @@ export function validateNonNegative(value: Int64 | undefined, field: string): Fi
 }
 
 /** Refuses a user or group ID that is out of range. Absent is valid. */
-export function validateUserId(id: number | undefined, field: string): FieldError[] {
+export function validateUserId(id: Int64 | undefined, field: string): FieldError[] {
   if (id === undefined || (id >= 0 && id <= INT32_MAX)) return [];
   return [invalid(field, id, `must be between 0 and ${INT32_MAX}, inclusive`)];
 }

@@ -21,6 +21,14 @@ const FEATURES: Readonly<Record<string, Feature>> = {
   InPlacePodLevelResourcesVerticalScaling: {
     isNeededFor: (spec, old) => !sameMeaning(spec.resources ?? {}, old.resources ?? {}),
   },
+  InPlacePodVerticalScalingInitContainers: {
+    isNeededFor: ({ initContainers = [] }, old) =>
+      initContainers.some(
+        ({ restartPolicy, resources = {} }, index) =>
+          restartPolicy !== 'Always' &&
+          !sameMeaning(resources, old.initContainers?.[index]?.resources ?? {}),
+      ),
+  },
   PodCertificateRequest: {
     isNeededBy: ({ volumes = [] }) =>
       volumes.some(({ projected }) => projected?.sources?.some((one) => one.podCertificate)),

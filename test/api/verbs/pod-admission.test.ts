@@ -151,10 +151,10 @@ t.test('pods: an AppArmor annotation becomes the field at creation', async (t) =
     type: 'Localhost',
     localhostProfile: 'mine',
   });
-  t.equal(profileIn(await made('c', 'nonsense')), undefined);
+  await t.rejects(made('c', 'nonsense'), /invalid AppArmor profile name: "nonsense"/);
   const confined = await create('pods', 'default', pod('d'));
   confined.metadata.annotations = { [key]: 'unconfined' };
-  t.equal(profileIn(await update('pods', confined)), undefined, 'and not later');
+  await t.rejects(update('pods', confined), /may not add AppArmor annotations/);
 });
 
 t.test('pods: validation of overhead precedes admission of it', async (t) => {

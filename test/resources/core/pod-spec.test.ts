@@ -22,7 +22,8 @@ t.test('pods: matchLabelKeys extend the selector, without duplicates', async (t)
   t.same(near({ matchLabelKeys: ['x'] }), [
     '[0].matchLabelKeys: Forbidden: must not be specified when labelSelector is not set',
   ]);
-  t.same(near({ labelSelector, matchLabelKeys: ['a'] }), [
+  const twice = { ...labelSelector, matchExpressions: [{ key: 'a', operator: 'Exists' }] };
+  t.same(near({ labelSelector: twice, matchLabelKeys: ['a'] }), [
     '[0][0]: Invalid value: "a": exists in both matchLabelKeys and labelSelector',
   ]);
 });

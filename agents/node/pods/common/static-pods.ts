@@ -1,6 +1,6 @@
 /** Identifies static and mirror pods, and compares desired with running static pods. Pure. */
 
-import { MIRROR_ANNOTATION } from '../../../../src/resources/core/pod/validation/pod-spec.ts';
+import { MIRROR_ANNOTATION } from '../../../../src/resources/core/pod/validation/pod-annotations.ts';
 import type { Pod } from '../../../common/kinds.ts';
 
 export { MIRROR_ANNOTATION };

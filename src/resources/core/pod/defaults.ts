@@ -16,16 +16,14 @@ import type {
   PodSpec,
   PodTemplateSpec,
   Probe,
-  ResourceRequirements,
 } from '../../generated/kinds.ts';
 import { defaultVolume } from '../volumes/defaults.ts';
 import { defaultPullPolicy } from './image-name.ts';
+import { APPARMOR_PREFIX } from './validation/pod-annotations.ts';
 import { validateAppArmorProfile } from './validation/pod-security.ts';
 
 /** A container, init container or ephemeral container. */
 type AnyContainer = Container | EphemeralContainer;
-
-const PREFIX = 'container.apparmor.security.beta.kubernetes.io/';
 
 /** Defaults a pod. Mutates. Idempotent. */
 export function defaultPod(pod: Pod): void {
@@ -39,7 +37,9 @@ export function defaultPod(pod: Pod): void {
       for (const port of container.ports ?? []) port.hostPort ||= port.containerPort;
     }
   }
-  if (spec.resources?.limits !== undefined) defaultPodResources(spec, spec.resources);
+  // Without pod-level limits only new pods are defaulted: 0.5.0 stored such pods as they were, and
+  // an update must not change their spec.
+  if (spec.resources?.limits !== undefined) defaultPodResources(spec);
 }
 
 /** Defaults the template in a workload's spec, and creates it if absent. Mutates. */
@@ -129,19 +129,30 @@ function defaultRequests(container: Container): void {
 }
 
 /**
- * Defaults pod-level requests to the sum of the containers' requests, or else to the pod-level
- * limits.
+ * Defaults pod-level limits of huge pages to the sum of the containers' limits. If the pod then has
+ * limits, defaults its requests to the sum of the containers' requests, or else to those limits.
+ * Mutates.
  */
-function defaultPodResources(spec: PodSpec, resources: ResourceRequirements): void {
-  const ofPods = (amounts: Readonly<Record<string, string>> = {}) =>
-    Object.fromEntries(Object.entries(amounts).filter(([name]) => isPodResource(name)));
-  for (const [name, amount] of Object.entries(writeAmounts(podAmounts(spec, 'limits')))) {
-    if (name.startsWith('hugepages-')) resources.limits = { [name]: amount, ...resources.limits };
-  }
+export function defaultPodResources(spec: PodSpec): void {
+  const { resources } = spec;
+  if (resources === undefined) return;
+  const pick = (amounts: Readonly<Record<string, string>>, isWanted: (name: string) => boolean) =>
+    Object.fromEntries(Object.entries(amounts).filter(([name]) => isWanted(name)));
+  const sums = (side: 'requests' | 'limits') => writeAmounts(podAmounts(spec, side));
+  const isHuge = (name: string) => name.startsWith('hugepages-');
+  const { requests = {} } = resources;
+  if (Object.keys({ ...requests, ...resources.limits }).length === 0) return;
+  const limits = {
+    ...pick(sums('limits'), (name) => isHuge(name) && requests[name] === undefined),
+    ...resources.limits,
+  };
+  if (Object.keys(limits).length === 0) return;
+  resources.limits = limits;
   resources.requests = {
-    ...ofPods(resources.limits),
-    ...ofPods(writeAmounts(podAmounts(spec, 'requests'))),
-    ...resources.requests,
+    ...pick(limits, isPodResource),
+    // Huge pages cannot be overcommitted, so their request is the limit.
+    ...pick(sums('requests'), (name) => isPodResource(name) && !isHuge(name)),
+    ...requests,
   };
 }
 
@@ -153,7 +164,7 @@ function defaultPodResources(spec: PodSpec, resources: ResourceRequirements): vo
 export function takeAppArmorAnnotations({ metadata, spec }: Pod): void {
   const { annotations = {} } = metadata;
   for (const container of [...(spec.initContainers ?? []), ...(spec.containers ?? [])]) {
-    const profile = profileOf(annotations[PREFIX + container.name]);
+    const profile = profileOf(annotations[APPARMOR_PREFIX + container.name]);
     if (profile === undefined || container.securityContext?.appArmorProfile !== undefined) continue;
     if (sameMeaning(spec.securityContext?.appArmorProfile, profile)) continue;
     container.securityContext = { ...container.securityContext, appArmorProfile: profile };

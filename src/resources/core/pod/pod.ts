@@ -6,11 +6,16 @@ import { assignOptional, PLAIN, PROXY_VERBS } from '../../common/declare-kind.ts
 import type { Pod } from '../../generated/kinds.ts';
 import type { ResourceKind } from '../../types.ts';
 import { summarizePod } from './columns.ts';
-import { defaultPod, takeAppArmorAnnotations } from './defaults.ts';
+import { defaultPod, defaultPodResources, takeAppArmorAnnotations } from './defaults.ts';
+import { mergeLabelKeys } from './label-keys.ts';
 import { qosClassOf } from './qos.ts';
 import { takeResources, validateResize } from './validation/pod-resize.ts';
 import { validatePodCreate } from './validation/pod-spec.ts';
-import { alignAddresses, validatePodStatusUpdate } from './validation/pod-status.ts';
+import {
+  alignAddresses,
+  keepObservedGenerations,
+  validatePodStatusUpdate,
+} from './validation/pod-status.ts';
 import { validateEphemeralUpdate, validatePodUpdate } from './validation/pod-update.ts';
 import { nameWarnings, podWarnings } from './warnings.ts';
 
@@ -58,11 +63,14 @@ export const podKind: ResourceKind<Pod> = {
   ],
   countsGeneration: true,
   defaults: defaultPod,
-  prepareCreate: (pod, { nowIso }) => {
+  prepareCreate: (pod, { nowIso, isBeforeAdmission = false }) => {
     pod.metadata.generation = 1;
     const grace = pod.spec.terminationGracePeriodSeconds ?? 0;
     if (grace < 0) pod.spec.terminationGracePeriodSeconds = 1;
+    defaultPodResources(pod.spec);
     takeAppArmorAnnotations(pod);
+    // Admission may still change the labels.
+    if (!isBeforeAdmission) mergeLabelKeys(pod);
     pod.status = { phase: 'Pending', qosClass: qosClassOf(pod) };
     if ((pod.spec.schedulingGates ?? []).length > 0) {
       pod.status.conditions = [
@@ -84,6 +92,7 @@ export const podKind: ResourceKind<Pod> = {
     if (pod.status !== undefined) {
       assignOptional(pod.status, 'qosClass', pod.status.qosClass ?? old.status?.qosClass);
       alignAddresses(pod.status);
+      keepObservedGenerations(pod.status, old.status ?? {});
     }
   },
   validate: validatePodCreate,

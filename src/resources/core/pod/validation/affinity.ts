@@ -1,5 +1,6 @@
 /** Validation of node affinity, pod affinity and pod anti-affinity. */
 
+import { repeats } from '../../../common/equality.ts';
 import { forbidden, invalid, required } from '../../../common/field-errors.ts';
 import { dnsLabelProblems, labelKeyProblems } from '../../../common/names-validation.ts';
 import {
@@ -47,16 +48,20 @@ export function validateLabelKeys(
   if (selector === undefined) {
     return [forbidden(at, 'must not be specified when labelSelector is not set')];
   }
-  const selected = new Set([
-    ...Object.keys(selector.matchLabels ?? {}),
-    ...(selector.matchExpressions ?? []).map(({ key }) => key),
-  ]);
+  const repeated = name === 'matchLabelKeys' ? repeatedKeys(selector) : new Set<string>();
   return keys.flatMap((key, index) => [
-    ...(selected.has(key)
+    ...validateGrammar(key, labelKeyProblems, `${at}[${index}]`),
+    ...(repeated.has(key)
       ? [invalid(`${field}[${index}]`, key, `exists in both ${name} and labelSelector`)]
       : []),
-    ...validateGrammar(key, labelKeyProblems, `${at}[${index}]`),
   ]);
+}
+
+/** The keys that a selector has twice. In a pod, one of the two may come from `mergeLabelKeys`. */
+function repeatedKeys({ matchLabels = {}, matchExpressions = [] }: LabelSelector): Set<string> {
+  const keys = [...Object.keys(matchLabels), ...matchExpressions.map(({ key }) => key)];
+  const isRepeated = repeats(keys);
+  return new Set(keys.filter((_, index) => isRepeated[index]));
 }
 
 function nodeAffinityErrors(affinity: NodeAffinity | undefined, field: string): FieldError[] {

@@ -2,6 +2,7 @@
 
 import { repeats } from '../../../common/equality.ts';
 import {
+  addedRule,
   duplicate,
   forbidden,
   invalid,
@@ -105,8 +106,19 @@ export function validateInitContainers(scope: ContainerScope, field: string): Fi
     for (const name of ['lifecycle', 'livenessProbe', 'readinessProbe', 'startupProbe'] as const) {
       if (container[name] !== undefined) errors.push(forbidden(`${at}.${name}`, INIT_ONLY));
     }
+    errors.push(...addedRule(initResizeErrors(container, `${at}.resizePolicy`)));
   });
   return errors;
+}
+
+/** An init container that runs to completion cannot be restarted for a resize. */
+function initResizeErrors({ resizePolicy = [] }: Container, field: string): FieldError[] {
+  const why = "must not be set to 'RestartContainer' for non-sidecar initContainers";
+  return resizePolicy.flatMap(({ restartPolicy }, index) =>
+    restartPolicy === 'RestartContainer'
+      ? [invalid(`${field}[${index}].restartPolicy`, restartPolicy, why)]
+      : [],
+  );
 }
 
 /** Validates `spec.ephemeralContainers`. */

@@ -4,7 +4,7 @@
  */
 import { isOneLine } from '../../../../lib/one-line.ts';
 import { validateIp } from '../../../common/addresses-validation.ts';
-import { invalid, required } from '../../../common/field-errors.ts';
+import { addedRule, forbidden, invalid, required, tooLong } from '../../../common/field-errors.ts';
 import {
   dnsLabelProblems,
   dnsSubdomainProblems,
@@ -24,6 +24,8 @@ const DNS_POLICIES: readonly string[] = [
   'Default',
   'None',
 ];
+/** The kernel's limit. */
+const HOSTNAME_MAX = 64;
 const NAMESERVERS_MAX = 3;
 const SEARCHES_MAX = 32;
 const SEARCH_CHARACTERS_MAX = 2048;
@@ -40,7 +42,20 @@ export function validatePodNetwork(
     ...dnsErrors(spec, `${field}.dnsConfig`),
     ...validateOptionalName(spec.hostname, dnsLabelProblems, `${field}.hostname`),
     ...validateOptionalName(spec.subdomain, dnsLabelProblems, `${field}.subdomain`),
+    ...addedRule(overrideErrors(spec, `${field}.hostnameOverride`)),
     ...aliasErrors(spec.hostAliases ?? [], `${field}.hostAliases`),
+  ];
+}
+
+function overrideErrors(spec: PodSpec, field: string): FieldError[] {
+  const { hostnameOverride: name } = spec;
+  if (name === undefined) return [];
+  return [
+    ...(['setHostnameAsFQDN', 'hostNetwork'] as const)
+      .filter((other) => spec[other] === true)
+      .map((other) => forbidden(field, `may not be specified when ${other} is true`)),
+    ...(name.length > HOSTNAME_MAX ? [tooLong(field, HOSTNAME_MAX)] : []),
+    ...validateGrammar(name, dnsSubdomainProblems, field),
   ];
 }
 

@@ -6,7 +6,8 @@ import { forbidden, invalid } from '../../../common/field-errors.ts';
 import type { Container, Pod, ResourceRequirements } from '../../../generated/kinds.ts';
 import type { FieldError } from '../../../types.ts';
 import { qosClassOf } from '../qos.ts';
-import { MIRROR_ANNOTATION, validatePod } from './pod-spec.ts';
+import { MIRROR_ANNOTATION } from './pod-annotations.ts';
+import { validatePod } from './pod-spec.ts';
 
 const LISTS = ['containers', 'initContainers'] as const;
 const SIDES = ['requests', 'limits'] as const;
@@ -81,10 +82,9 @@ function otherContainers(pod: Pod, old: Pod, list: (typeof LISTS)[number]): Fiel
   );
 }
 
-/** Requests and limits of containers and sidecars may change, but not be removed. */
+/** Requests and limits of containers may change, but not be removed. */
 function removals(pod: Pod, old: Pod, list: (typeof LISTS)[number]): FieldError[] {
-  return (pod.spec[list] ?? []).flatMap(({ resources, restartPolicy }, index) => {
-    if (list === 'initContainers' && restartPolicy !== 'Always') return [];
+  return (pod.spec[list] ?? []).flatMap(({ resources }, index) => {
     const before = old.spec[list]?.[index]?.resources;
     return removedSides(resources, before).map((side) =>
       forbidden(`spec.${list}[${index}].resources.${side}`, `resource ${side} cannot be removed`),
@@ -108,13 +108,19 @@ function otherChanges({ spec }: Pod, { spec: old }: Pod): FieldError[] {
   }
   (spec.initContainers ?? []).forEach((container, index) => {
     const before = old.initContainers?.[index];
-    if (before === undefined) return;
-    if (container.restartPolicy !== 'Always') {
-      if (sameMeaning(container, before)) return;
-      errors.push(forbidden('spec', 'resources for non-sidecar init containers are immutable'));
-    } else if (!sameMeaning(unresizable(container), unresizable(before))) {
-      const why = 'only cpu and memory resources for sidecar containers are mutable';
-      errors.push(forbidden('spec', why));
+    if (before === undefined || sameMeaning(container, before)) return;
+    const field = `spec.initContainers[${index}]`;
+    if (!sameMeaning(unresizable(container), unresizable(before))) {
+      const why = 'only cpu and memory resources for init or sidecar containers are mutable';
+      errors.push(forbidden(field, why));
+    }
+    const restarts = container.resizePolicy?.some(
+      (one) => one.restartPolicy === 'RestartContainer',
+    );
+    if (restarts && container.restartPolicy !== 'Always') {
+      const why =
+        'non-sidecar init containers with a resize policy of RestartContainer cannot be resized';
+      errors.push(forbidden(field, why));
     }
   });
   return errors;

@@ -5,7 +5,7 @@
 
 import { podAmounts, readAmounts } from '../../../common/amounts.ts';
 import { repeats } from '../../../common/equality.ts';
-import { duplicate, forbidden, invalid } from '../../../common/field-errors.ts';
+import { addedRule, duplicate, forbidden, invalid } from '../../../common/field-errors.ts';
 import { dnsLabelProblems, dnsSubdomainProblems } from '../../../common/names-validation.ts';
 import { compareQuantities, formatQuantity } from '../../../common/quantity.ts';
 import { podResourceNameErrors } from '../../../common/resource-names.ts';
@@ -27,6 +27,7 @@ export function validatePodResources(spec: PodSpec, field: string): FieldError[]
     ...errors,
     ...validateResources(resources, at, { podClaims, nameErrors: podResourceNameErrors }),
     ...requestErrors(spec, resources, at),
+    ...addedRule(hugePageErrors(spec, resources, at)),
     ...limitErrors(spec, resources, at),
   ];
 }
@@ -39,6 +40,17 @@ function requestErrors(spec: PodSpec, { requests }: ResourceRequirements, at: st
     if (total === undefined || compareQuantities(amount, total) >= 0) return [];
     const why = `must be greater than or equal to aggregate container requests of ${formatQuantity(total)}`;
     return [invalid(`${at}.requests[${name}]`, formatQuantity(amount), why)];
+  });
+}
+
+/** Pod-level limits of huge pages must cover the sum of the containers' limits. */
+function hugePageErrors(spec: PodSpec, { limits }: ResourceRequirements, at: string) {
+  const together = podAmounts({ ...spec, resources: undefined }, 'limits');
+  return [...readAmounts(limits)].flatMap(([name, amount]) => {
+    const total = name.startsWith('hugepages-') ? together.get(name) : undefined;
+    if (total === undefined || compareQuantities(amount, total) >= 0) return [];
+    const why = `must be greater than or equal to aggregate container limits of ${formatQuantity(total)}`;
+    return [invalid(`${at}.limits[${name}]`, formatQuantity(amount), why)];
   });
 }
 

@@ -24,6 +24,11 @@ import {
   validateInitContainers,
 } from './containers.ts';
 import { validateVolumes } from './mounts.ts';
+import {
+  MIRROR_ANNOTATION,
+  validatePodAnnotations,
+  validateProfilesAgree,
+} from './pod-annotations.ts';
 import { validatePodNetwork, validateResolverOptions } from './pod-network.ts';
 import { validatePodResources, validateResourceClaims } from './pod-resources.ts';
 import { validatePodSecurity } from './pod-security.ts';
@@ -34,8 +39,6 @@ import {
 } from './scheduling.ts';
 import { validateHostProcesses, validateSystem } from './windows.ts';
 
-/** Marks a mirror pod: the API's copy of a static pod. */
-export const MIRROR_ANNOTATION = 'kubernetes.io/config.mirror';
 const OBJECT_NAME_MAX = 253;
 const RESTART_POLICIES: readonly string[] = ['Always', 'OnFailure', 'Never'];
 const PREEMPTION_POLICIES: readonly string[] = ['PreemptLowerPriority', 'Never'];
@@ -46,7 +49,8 @@ export function validatePod(pod: Pod): FieldError[] {
     nameRule: 'dns-subdomain',
     namespaced: true,
   });
-  errors.push(...mirrorErrors(pod), ...validatePodSpec(pod.spec, 'spec', { isPod: true }));
+  errors.push(...mirrorErrors(pod), ...validatePodAnnotations(pod, 'metadata.annotations'));
+  errors.push(...validatePodSpec(pod.spec, 'spec', { isPod: true }));
   errors.push(...claimErrors(pod));
   if ((pod.spec.serviceAccountName ?? '') === '') errors.push(...tokenErrors(pod.spec));
   return errors;
@@ -83,6 +87,7 @@ export function validatePodCreate(pod: Pod): FieldError[] {
     const why = 'cannot be set until all schedulingGates have been cleared';
     errors.push(forbidden('spec.nodeName', why));
   }
+  errors.push(...validateProfilesAgree(pod, 'spec'));
   errors.push(...validatePodLease(pod, 'metadata.annotations'));
   errors.push(...validateResolverOptions(pod.spec, 'spec.dnsConfig.options'));
   return errors;
@@ -94,7 +99,9 @@ export function validatePodTemplate(template: PodTemplateSpec, field: string): F
     ...validateLabels(template.metadata?.labels, `${field}.labels`),
     ...validateAnnotations(template.metadata?.annotations, `${field}.annotations`),
     ...validatePodLease(template, `${field}.annotations`),
+    ...validatePodAnnotations(template, `${field}.annotations`),
     ...validatePodSpec(template.spec, `${field}.spec`, { isPod: false }),
+    ...validateProfilesAgree(template, `${field}.spec`),
   ];
   if ((template.spec.ephemeralContainers ?? []).length > 0) {
     const why = 'ephemeral containers not allowed in pod template';

@@ -1,18 +1,30 @@
 /** Validation of pod status updates. */
 import { isIPv6 } from 'node:net';
 import { validateIp } from '../../../common/addresses-validation.ts';
-import { immutable, invalid } from '../../../common/field-errors.ts';
+import { repeats } from '../../../common/equality.ts';
+import {
+  addedRule,
+  duplicate,
+  forbidden,
+  immutable,
+  invalid,
+} from '../../../common/field-errors.ts';
 import { validateObjectMetaUpdate } from '../../../common/metadata-validation.ts';
 import { dnsSubdomainProblems, labelKeyProblems } from '../../../common/names-validation.ts';
 import { validateGrammar, validateOptionalName } from '../../../common/values-validation.ts';
 import type { Pod, PodCondition, PodIP, PodStatus } from '../../../generated/kinds.ts';
 import type { FieldError } from '../../../types.ts';
+import { validateContainerStatuses } from './container-statuses.ts';
+import { validateContainerTransitions } from './container-transitions.ts';
+import { validateAnnotationChanges, validatePodAnnotations } from './pod-annotations.ts';
 
 /** Validates a status update: immutable metadata, `nodeName` and `qosClass` cannot change. */
 export function validatePodStatusUpdate(pod: Pod, old: Pod): FieldError[] {
   const { status = {} } = pod;
   const errors = [
     ...validateObjectMetaUpdate(pod.metadata, old.metadata),
+    ...validateAnnotationChanges(pod, old),
+    ...validatePodAnnotations(pod, 'metadata.annotations'),
     ...conditionErrors(status.conditions ?? []),
   ];
   if (pod.spec.nodeName !== old.spec.nodeName) {
@@ -30,7 +42,46 @@ export function validatePodStatusUpdate(pod: Pod, old: Pod): FieldError[] {
   if (before !== undefined && status.qosClass !== before) {
     errors.push(immutable('status.qosClass', status.qosClass));
   }
-  return [...errors, ...addressErrors(status)];
+  const added = [
+    ...nominationErrors(pod, old),
+    ...validateContainerTransitions(pod, old),
+    ...claimErrors(pod),
+    ...validateContainerStatuses(pod),
+  ];
+  return [...errors, ...addedRule(added), ...addressErrors(status)];
+}
+
+/** A client that does not know `observedGeneration` must not erase it. Mutates `status`. */
+export function keepObservedGenerations(status: PodStatus, old: PodStatus): void {
+  type Observing = Pick<PodStatus, 'observedGeneration'>;
+  const keep = (now: Observing, { observedGeneration }: Observing = {}): void => {
+    if (!now.observedGeneration && observedGeneration) now.observedGeneration = observedGeneration;
+  };
+  keep(status, old);
+  const before = new Map(old.conditions?.map((condition) => [condition.type, condition]));
+  for (const condition of status.conditions ?? []) keep(condition, before.get(condition.type));
+}
+
+function nominationErrors({ status }: Pod, old: Pod): FieldError[] {
+  const name = status?.nominatedNodeName;
+  if (!old.spec.nodeName || !name || name === old.status?.nominatedNodeName) return [];
+  const why = 'may not be set on pods that are already bound to a node';
+  return [forbidden('status.nominatedNodeName', why)];
+}
+
+function claimErrors({ spec, status }: Pod): FieldError[] {
+  const statuses = status?.resourceClaimStatuses ?? [];
+  const names = new Set(spec.resourceClaims?.map(({ name }) => name));
+  const isRepeated = repeats(statuses.map(({ name }) => name));
+  return statuses.flatMap(({ name, resourceClaimName }, index) => {
+    const at = `status.resourceClaimStatuses[${index}]`;
+    const why = 'must match the name of an entry in `spec.resourceClaims`';
+    return [
+      ...(names.has(name) ? [] : [invalid(`${at}.name`, name, why)]),
+      ...(isRepeated[index] ? [duplicate(`${at}.name`, name)] : []),
+      ...validateGrammar(resourceClaimName, dnsSubdomainProblems, `${at}.resourceClaimName`),
+    ];
+  });
 }
 
 /** `podIP` is the first of `podIPs`: a status with one of them gets both. Mutates. */

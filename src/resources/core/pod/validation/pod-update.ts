@@ -10,7 +10,8 @@ import { INT32_MAX } from '../../../common/values-validation.ts';
 import type { Container, Pod, PodSpec, Toleration } from '../../../generated/kinds.ts';
 import type { FieldError } from '../../../types.ts';
 import { validatePodLeaseUpdate } from '../fencing-lease.ts';
-import { MIRROR_ANNOTATION, validatePod } from './pod-spec.ts';
+import { MIRROR_ANNOTATION, validateAnnotationChanges } from './pod-annotations.ts';
+import { validatePod } from './pod-spec.ts';
 import {
   validateSchedulingDirectives,
   withoutSchedulingDirectives,
@@ -32,7 +33,7 @@ export function validatePodUpdate(pod: Pod, old: Pod): FieldError[] {
   const errors = [
     ...validateObjectMetaUpdate(pod.metadata, old.metadata),
     ...validateAddedFinalizers(pod.metadata, old.metadata),
-    ...mirrorErrors(pod, old),
+    ...validateAnnotationChanges(pod, old),
     ...validatePodLeaseUpdate(pod, old),
     ...validatePod(pod),
   ];
@@ -56,16 +57,6 @@ export function validatePodUpdate(pod: Pod, old: Pod): FieldError[] {
     errors.push(forbidden('spec', why));
   }
   return errors;
-}
-
-/** The mirror annotation cannot be added, changed or removed. */
-function mirrorErrors(pod: Pod, old: Pod): FieldError[] {
-  const now = pod.metadata.annotations?.[MIRROR_ANNOTATION];
-  const before = old.metadata.annotations?.[MIRROR_ANNOTATION];
-  if (now === before) return [];
-  const field = `metadata.annotations[${MIRROR_ANNOTATION}]`;
-  if (before === undefined) return [forbidden(field, 'may not add mirror pod annotation')];
-  return [forbidden(field, 'may not remove or update mirror pod annotation')];
 }
 
 /**

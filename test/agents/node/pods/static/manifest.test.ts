@@ -190,3 +190,10 @@ t.test('manifest: every saved form is the same pod, and backup copies are none',
   for (const file of files) if ('text' in file) t.strictSame(podOf(file.text), podOf(YAML));
   t.match(await readManifests(`${folder}/a.bak`), [{ text: YAML }], 'unless it is named itself');
 });
+
+t.test('manifest: a rule that an earlier release lacked is only a warning', async (t) => {
+  t.match(readManifest(`${YAML}  hostNetwork: true\n  hostnameOverride: till\n`, source), {
+    kind: 'pod',
+    fieldWarnings: [/hostnameOverride: Forbidden/],
+  });
+});
