@@ -81,7 +81,7 @@ t.test('pod security: baseline refuses known privilege escalations', (t) => {
     ],
     [
       { container: { livenessProbe: { tcpSocket: { port: 1, host: '10.0.0.1' } } } },
-      'hostProbesOrHostLifecycle (container "a" uses hostProbeOrHostLifecycle "10.0.0.1")',
+      'probe or lifecycle host (container "a" uses probe or lifecycle host "10.0.0.1")',
     ],
   ];
   for (const [one, expected] of cases) {

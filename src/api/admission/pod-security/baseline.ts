@@ -1,5 +1,10 @@
 /** The checks of the baseline level: known privilege escalations. */
 
+import {
+  APPARMOR_PREFIX,
+  SECCOMP_POD,
+  SECCOMP_PREFIX,
+} from '../../../resources/core/pod/validation/pod-annotations.ts';
 import type { Container, SELinuxOptions } from '../../../resources/generated/kinds.ts';
 import {
   badContainers,
@@ -47,9 +52,6 @@ const SYSCTLS_29 = [
 ];
 const SYSCTLS_32 = [...SYSCTLS_29, 'net.ipv4.tcp_rmem', 'net.ipv4.tcp_wmem'];
 const SELINUX_TYPES = ['', 'container_t', 'container_init_t', 'container_kvm_t'];
-const APPARMOR_PREFIX = 'container.apparmor.security.beta.kubernetes.io/';
-const SECCOMP_POD = 'seccomp.security.alpha.kubernetes.io/pod';
-const SECCOMP_PREFIX = 'container.seccomp.security.alpha.kubernetes.io/';
 const PROFILES: readonly (string | undefined)[] = ['RuntimeDefault', 'Localhost', undefined];
 
 /** True for a seccomp or AppArmor profile that is not unconfined. */
@@ -160,12 +162,15 @@ function hostProbes(pod: PodLike): Finding | undefined {
   const hostsOf = ({ livenessProbe, readinessProbe, startupProbe, lifecycle }: Container) =>
     [livenessProbe, readinessProbe, startupProbe, lifecycle?.postStart, lifecycle?.preStop]
       .flatMap((handler) => [handler?.httpGet?.host ?? '', handler?.tcpSocket?.host ?? ''])
-      .filter((host) => host !== '' && host !== '127.0.0.1' && host !== '::1');
-  return usesOfHost(pod, hostsOf, {
-    reason: 'hostProbesOrHostLifecycle',
-    words: ['hostProbeOrHostLifecycle', 'hostProbesOrHostLifecycles'],
+      .filter((host) => host !== '');
+  const finding = usesOfHost(pod, hostsOf, {
+    reason: 'probe or lifecycle host',
+    words: ['probe or lifecycle host', 'probe or lifecycle hosts'],
     text: quoted,
   });
+  if (finding === undefined) return undefined;
+  const hosts = containersOf(pod).flatMap(hostsOf);
+  return { ...finding, wasAllowed: hosts.every((host) => host === '127.0.0.1' || host === '::1') };
 }
 
 type Wording = {

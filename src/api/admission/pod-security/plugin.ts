@@ -8,6 +8,7 @@ import type { KubeObject, ResourceKind } from '../../../resources/types.ts';
 import { objectKey } from '../../../store/keys.ts';
 import type { ApiContext } from '../../objects/context.ts';
 import { forbidden, invalid, subjectOf } from '../../status.ts';
+import { isDerivedWrite } from '../derived-writes.ts';
 import { rulesOf, templateIn, templatePath } from '../look-up.ts';
 import type { AdmissionPlugin, AdmissionRequest } from '../types.ts';
 import type { PodLike } from './check.ts';
@@ -56,7 +57,8 @@ function validatePod(request: AdmissionRequest): void {
   if (request.old !== undefined && imagesOf(request.old as Pod) === imagesOf(pod)) return;
   const findings = evaluatePod(policy.enforce, pod);
   request.context.annotate?.(`${NOTES}enforce-policy`, standardText(policy.enforce));
-  if (findings.length > 0) {
+  const isFromStored = request.old !== undefined || isDerivedWrite(request, pod);
+  if (findings.some(({ wasAllowed }) => !(wasAllowed && isFromStored))) {
     const why = `violates PodSecurity "${standardText(policy.enforce)}": ${findingsText(findings)}`;
     throw forbidden(subjectOf(target), pod.metadata.name, why);
   }
