@@ -152,6 +152,7 @@ const validateDeploymentCounts = (status: ReplicaCounts | undefined): FieldError
     'readyReplicas',
     'availableReplicas',
     'unavailableReplicas',
+    'terminatingReplicas',
   ]);
 
 function strategyErrors(strategy: DeploymentStrategy, field: string): FieldError[] {

@@ -21,6 +21,7 @@ export type ReplicaCounts = {
   readonly readyReplicas?: number | undefined;
   readonly availableReplicas?: number | undefined;
   readonly unavailableReplicas?: number | undefined;
+  readonly terminatingReplicas?: number | undefined;
   readonly observedGeneration?: Int64 | undefined;
 };
 /** Counts that cannot exceed `replicas`. */
@@ -39,6 +40,7 @@ export const validateReplicaCounts = (status: ReplicaCounts | undefined): FieldE
     'readyReplicas',
     'availableReplicas',
     'observedGeneration',
+    'terminatingReplicas',
   ]);
 
 /** Errors for negative counts, and for counts that exceed the total. */

@@ -3,7 +3,8 @@
 import { AGE_COLUMN, ageCell, column, NAME_COLUMN } from '../common/columns.ts';
 import { assignOptional, declareKind, PLAIN, withoutUndefined } from '../common/declare-kind.ts';
 import { sameMeaning } from '../common/equality.ts';
-import { forbidden, invalid, notSupported, required } from '../common/field-errors.ts';
+import { addedRule, forbidden, invalid, notSupported, required } from '../common/field-errors.ts';
+import { validateQuantity } from '../common/resources-validation.ts';
 import { validateNonNegative, validateOptionalChoice } from '../common/values-validation.ts';
 import type {
   HorizontalPodAutoscaler,
@@ -208,5 +209,6 @@ function rulesErrors(rules: HPAScalingRules | undefined, field: string): FieldEr
       errors.push(invalid(`${policy}.periodSeconds`, periodSeconds, why));
     }
   });
-  return errors;
+  const tolerance = validateQuantity(rules.tolerance ?? 0, 'tolerance', `${field}.tolerance`);
+  return [...errors, ...addedRule(tolerance)];
 }

@@ -2,10 +2,10 @@
 
 import { AGE_COLUMN, ageCell, column, NAME_COLUMN } from '../common/columns.ts';
 import { assignOptional, declareKind, PLAIN } from '../common/declare-kind.ts';
-import { forbidden, required, tooLong } from '../common/field-errors.ts';
+import { forbidden, invalid, required, tooLong } from '../common/field-errors.ts';
 import { dnsSubdomainProblems } from '../common/names-validation.ts';
 import { olderVersion } from '../common/older-version.ts';
-import { validateGrammar, validateUnchanged } from '../common/values-validation.ts';
+import { INT32_MAX, validateGrammar, validateUnchanged } from '../common/values-validation.ts';
 import { validateVolumeSource } from '../core/volumes/validation/persistent-volumes.ts';
 import { validateAccessModes } from '../core/volumes/validation/volume-modes.ts';
 import { validateDriverName } from '../core/volumes/validation/volume-sources.ts';
@@ -99,8 +99,14 @@ function validateAttachmentStatus({ status }: VolumeAttachment): FieldError[] {
     errors.push(tooLong('status.attachmentMetadata', METADATA_BYTES_MAX));
   }
   for (const name of ['attachError', 'detachError'] as const) {
-    if (Buffer.byteLength(status?.[name]?.message ?? '') <= MESSAGE_BYTES_MAX) continue;
-    errors.push(tooLong(`status.${name}.message`, MESSAGE_BYTES_MAX));
+    const { message = '', errorCode = 0 } = status?.[name] ?? {};
+    if (Buffer.byteLength(message) > MESSAGE_BYTES_MAX) {
+      errors.push(tooLong(`status.${name}.message`, MESSAGE_BYTES_MAX));
+    }
+    if (errorCode < 0) {
+      const why = `must be between 0 and ${INT32_MAX}, inclusive`;
+      errors.push(invalid(`status.${name}.errorCode`, errorCode, why));
+    }
   }
   return errors;
 }
