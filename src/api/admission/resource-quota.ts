@@ -4,8 +4,11 @@
  * controller releases usage by recounting.
  */
 
+import { sameMeaning } from '../../resources/common/equality.ts';
+import { attributesClassesOf } from '../../resources/common/protection.ts';
 import { chargeQuota } from '../../resources/core/quota/charge.ts';
-import type { ResourceQuota } from '../../resources/generated/kinds.ts';
+import { isBounded } from '../../resources/core/quota/scopes.ts';
+import type { PersistentVolumeClaim, ResourceQuota } from '../../resources/generated/kinds.ts';
 import type { StoredObject } from '../../store/types.ts';
 import { encodeObject } from '../objects/encode.ts';
 import { rulesOf } from './look-up.ts';
@@ -13,26 +16,39 @@ import type { AdmissionPlugin, AdmissionRequest } from './types.ts';
 import { refuse } from './types.ts';
 
 const PLURAL = 'resourcequotas';
-/** Kinds whose usage may increase with an update. */
-const GROWING: ReadonlySet<string> = new Set(['Service', 'PersistentVolumeClaim']);
+/** Kinds whose usage may increase with an update, or that may enter the scope of a quota. */
+const GROWING: ReadonlySet<string> = new Set(['Pod', 'Service', 'PersistentVolumeClaim']);
 
 export const resourceQuota: AdmissionPlugin = {
   name: 'ResourceQuota',
-  handles: ({ kind, subresource }, operation) =>
+  handles: ({ kind }, operation) =>
     kind.namespaced &&
     (operation === 'create' ||
-      subresource === 'resize' ||
       (operation === 'update' && kind.group === '' && GROWING.has(kind.kind))),
   validate(request) {
+    if (!isCharged(request)) return;
     const quotas = rulesOf(request.verbs, PLURAL, request.object);
     return quotas.length === 0 ? undefined : chargeUnderMutex(request);
   },
-  /** An in-place resize of a pod that increases its resources. */
   validateSubresource(request) {
-    if (request.target.subresource !== 'resize') return;
+    if (!isCharged(request)) return;
     for (const stored of rulesOf(request.verbs, PLURAL, request.object)) charge(request, stored);
   },
 };
+
+/** False for writes that can change neither the usage of an object nor the scopes that it is in. */
+function isCharged({ target: { kind, subresource }, object, old }: AdmissionRequest): boolean {
+  if (old === undefined) return subresource === undefined;
+  const changes = <T>(read: (one: T) => unknown) => !sameMeaning(read(object as T), read(old as T));
+  if (kind.kind === 'Pod') {
+    return subresource === 'resize' || (subresource === undefined && changes(isBounded));
+  }
+  if (kind.kind === 'PersistentVolumeClaim' && subresource === 'status') {
+    const allocated = ({ status }: PersistentVolumeClaim) => status?.allocatedResources;
+    return changes(allocated) || changes(attributesClassesOf);
+  }
+  return subresource === undefined;
+}
 
 /**
  * All creates in a namespace write the same quotas: they run one after the other, so that none

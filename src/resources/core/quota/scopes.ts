@@ -53,7 +53,8 @@ function meets(pod: Pod, requirement: ScopedResourceSelectorRequirement): boolea
   }
 }
 
-function isBounded({ spec }: Pod): boolean {
+/** True for a pod with a deadline: the scope Terminating. */
+export function isBounded({ spec }: Pod): boolean {
   return spec.activeDeadlineSeconds !== undefined && spec.activeDeadlineSeconds >= 0;
 }
 
