@@ -30,6 +30,7 @@ import { ownerReferences } from './owner-references.ts';
 import { ADMISSION_PLUGINS } from './plugin-names.ts';
 import { alwaysPullImages, extendedResourceToleration, podNodeSelector } from './pod-options.ts';
 import { podRangeDefinition, podRanges } from './pod-ranges.ts';
+import { podResize } from './pod-resize.ts';
 import { podSecurity } from './pod-security/plugin.ts';
 import { podServiceAccount } from './pod-service-account.ts';
 import { podTopologyLabels } from './pod-topology-labels.ts';
@@ -76,6 +77,7 @@ const PLUGINS: readonly (readonly [AdmissionPlugin, 'on' | 'off'])[] = [
   [defaultIngressClass, 'on'],
   [denyExternalIps, 'off'],
   [declaredFeatures, 'on'],
+  [podResize, 'on'],
   [mutatingPolicies, 'on'],
   [mutatingWebhooks, 'on'],
   [validatingPolicies, 'on'],
@@ -195,6 +197,23 @@ export const runMutatingPluginsOfSubresource = (request: AdmissionRequest) =>
 /** Validating admission of a write to a subresource. The first refusal ends it. */
 export const runValidatingPluginsOfSubresource = (request: AdmissionRequest) =>
   run('validateSubresource', request);
+
+const WEBHOOKS_AND_POLICIES: readonly AdmissionPlugin[] = [
+  mutatingPolicies,
+  mutatingWebhooks,
+  validatingPolicies,
+  validatingWebhooks,
+];
+
+/** One step of admission, without the plugins that are built in. The first refusal ends it. */
+export async function runWebhooksAndPolicies(
+  step: 'mutate' | 'validate',
+  request: AdmissionRequest,
+): Promise<void> {
+  for (const plugin of request.verbs.plugins.handling(request.target, request.operation)) {
+    if (WEBHOOKS_AND_POLICIES.includes(plugin)) await plugin[step]?.(request);
+  }
+}
 
 /** Resolves with false if no plugin was asynchronous. */
 async function run(

@@ -29,6 +29,7 @@ export const ADMISSION_PLUGINS: readonly string[] = [
   'DefaultIngressClass',
   'DenyServiceExternalIPs',
   'NodeDeclaredFeatureValidator',
+  'PodResizeValidator',
   'MutatingAdmissionPolicy',
   'MutatingAdmissionWebhook',
   'ValidatingAdmissionPolicy',

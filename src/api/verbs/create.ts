@@ -67,7 +67,12 @@ export async function createDecoded(
   const { verbs, context, target } = request;
   stampMetadata(request, base);
   const warn = (text: string) => warnOnce(context, text);
-  target.kind.prepareCreate?.(base, { nowIso: nowIso(verbs.clock), requester: context.user, warn });
+  target.kind.prepareCreate?.(base, {
+    nowIso: nowIso(verbs.clock),
+    requester: context.user,
+    warn,
+    isBeforeAdmission: true,
+  });
   setEntries(base, managedFields);
   const generated = (base.metadata.name ?? '') === '' && (base.metadata.generateName ?? '') !== '';
   let names = 0;
@@ -158,6 +163,10 @@ async function draftOf(
   await validateNew(request, object);
   if (timeBudget.isSpent) await timeBudget.yieldNow();
   await runValidatingPlugins(admission);
+  // Upstream finds this in its storage, so a refusal by admission comes first.
+  if (!NO_VERSION.includes(object.metadata.resourceVersion)) {
+    throw badRequest('resourceVersion should not be set on objects to be created');
+  }
   if (timeBudget.isSpent) await timeBudget.yieldNow();
   const key = keyFor(target, object.metadata.name);
   const { checks, operations } = admission;
@@ -171,10 +180,7 @@ async function draftOf(
 /** Sets the server's metadata (uid, creationTimestamp), and checks namespace and path. */
 function stampMetadata({ verbs, target }: VerbRequest, object: KubeObject): void {
   const { metadata } = object;
-  if (!NO_VERSION.includes(metadata.resourceVersion)) {
-    throw badRequest('resourceVersion should not be set on objects to be created');
-  }
-  delete metadata.resourceVersion;
+  if (NO_VERSION.includes(metadata.resourceVersion)) delete metadata.resourceVersion;
   delete metadata.selfLink;
   delete metadata.managedFields;
   delete metadata.deletionTimestamp;

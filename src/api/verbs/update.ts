@@ -8,12 +8,13 @@ import { sameMeaning } from '../../resources/common/equality.ts';
 import { invalid as invalidField } from '../../resources/common/field-errors.ts';
 import { nextCount } from '../../resources/common/int64.ts';
 import type { KubeObject, ResourceKind, WrittenPart } from '../../resources/types.ts';
-import type { Check, Operation, StoredObject } from '../../store/types.ts';
+import type { StoredObject } from '../../store/types.ts';
 import {
   runMutatingPlugins,
   runMutatingPluginsOfSubresource,
   runValidatingPlugins,
   runValidatingPluginsOfSubresource,
+  runWebhooksAndPolicies,
 } from '../admission/chain.ts';
 import type { AdmissionRequest, VerbRequest } from '../admission/types.ts';
 import type { Entry } from '../apply/managers.ts';
@@ -168,29 +169,38 @@ async function planMain(
   // Fields that admission adds have no owner.
   await track(object);
   if (timeBudget.isSpent) await timeBudget.yieldNow();
-  const checks: Check[] = [];
-  const operations: Operation[] = [];
-  // The write that removes the last finalizer removes the object, and releases its allocations.
-  const removes = old.metadata.deletionTimestamp !== undefined && isRemovable(kind, object);
-  const operation = removes ? 'delete' : 'update';
-  const admission: AdmissionRequest = {
-    verbs,
-    context,
-    target,
-    operation,
-    object: removes ? old : object,
-    old,
-    checks,
-    operations,
-    webhooksCalled,
-  };
-  await runMutatingPlugins(admission);
+  const update: AdmissionRequest = { ...updateRequest(request, old), object, webhooksCalled };
+  const admission = await mutateUpdate(update, old);
+  const removes = admission !== update;
   carryGeneration(kind, object, old);
   if (timeBudget.isSpent) await timeBudget.yieldNow();
   await validateChange(request, { object, old });
   if (timeBudget.isSpent) await timeBudget.yieldNow();
+  if (removes) await runWebhooksAndPolicies('validate', update);
   await runValidatingPlugins(admission);
-  return { object, checks, operations, removes };
+  return { object, checks: admission.checks, operations: admission.operations, removes };
+}
+
+/**
+ * Mutating admission of an update; returns the request to validate. The write that removes the last
+ * finalizer removes the object. It is an update for webhooks and policies, which may change the
+ * finalizers, and a delete for the other plugins, which release the object's allocations.
+ */
+async function mutateUpdate(update: AdmissionRequest, old: KubeObject): Promise<AdmissionRequest> {
+  const { target, object } = update;
+  const removes = () =>
+    old.metadata.deletionTimestamp !== undefined && isRemovable(target.kind, object);
+  if (removes()) await runWebhooksAndPolicies('mutate', update);
+  if (!removes()) await runMutatingPlugins(update);
+  if (!removes()) return update;
+  const removal: AdmissionRequest = {
+    ...updateRequest(update, old),
+    operation: 'delete',
+    object: old,
+    webhooksCalled: true,
+  };
+  await runMutatingPlugins(removal);
+  return removal;
 }
 
 async function planStatus(
@@ -201,7 +211,7 @@ async function planStatus(
   const { kind } = target;
   if (!kind.hasStatus) throw methodNotSupported(subjectOf(target), 'update of status');
   const take = (from: KubeObject) => withStatusOf(kind, old, from);
-  const { object, ...admission } = await mutatePart(partRequest(request, old), take, given);
+  const { object, ...admission } = await mutatePart(updateRequest(request, old), take, given);
   kind.prepareStatusUpdate?.(object, old, { nowIso: now, warn: (text) => warnOnce(context, text) });
   await track(object);
   await validateStatusChange(request, { object, old });
@@ -239,16 +249,16 @@ async function planPart(
     part.take(object, from, { nowIso: now });
     return object;
   };
-  const { object, ...admission } = await mutatePart(partRequest(request, old), take, given);
+  const { object, ...admission } = await mutatePart(updateRequest(request, old), take, given);
   carryGeneration(target.kind, object, old);
   await track(object);
   await refuseChange(request, part.validate, { object, old });
   return planAfterValidation({ ...admission, object });
 }
 
-type PartRequest = Omit<AdmissionRequest, 'object'>;
+type UpdateRequest = Omit<AdmissionRequest, 'object'>;
 
-function partRequest({ verbs, context, target }: VerbRequest, old: KubeObject): PartRequest {
+function updateRequest({ verbs, context, target }: VerbRequest, old: KubeObject): UpdateRequest {
   return { verbs, context, target, operation: 'update', old, checks: [], operations: [] };
 }
 
@@ -257,7 +267,7 @@ function partRequest({ verbs, context, target }: VerbRequest, old: KubeObject): 
  * that part are dropped.
  */
 async function mutatePart(
-  request: PartRequest,
+  request: UpdateRequest,
   take: (from: KubeObject) => KubeObject,
   given: KubeObject,
 ): Promise<AdmissionRequest> {

@@ -18,7 +18,7 @@ t.test('declared features: a pod-level resize needs a node that can carry it out
   });
   await harness.update(
     'nodes',
-    { ...node, status: { declaredFeatures: DECLARED_FEATURES } },
+    { ...node, status: { declaredFeatures: DECLARED_FEATURES, allocatable: { cpu: '4' } } },
     'status',
   );
   t.equal((await harness.update('pods', made, 'resize')).spec.resources.limits.cpu, '3');

@@ -50,13 +50,10 @@ export const validatingWebhooks: AdmissionPlugin = {
   },
 };
 
-/**
- * The request as webhooks get it. Undefined for the removal of a deleted object's last finalizer,
- * since its deletion was admitted before, and for writes that webhooks have seen in another form.
- */
+/** The request as webhooks get it. Undefined for writes that they see in another form. */
 export function subjectOf(request: AdmissionRequest): Subject | undefined {
   const { verbs, context, target, operation, object, old, own, webhooksCalled } = request;
-  if (webhooksCalled === true || (operation === 'delete' && old !== undefined)) return undefined;
+  if (webhooksCalled === true) return undefined;
   // A write with a kind of its own gets its name and namespace from the path.
   const { name, namespace = '' } = own === undefined ? object.metadata : requiredPlace(target);
   const common = { verbs, context, target, operation: OPERATIONS[operation], name, namespace, own };
