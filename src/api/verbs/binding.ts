@@ -57,13 +57,21 @@ type Bind = { readonly old: KubeObject; readonly binding: Binding; readonly node
 
 function planBinding(verbs: ApiContext, { old, binding, node }: Bind): Plan {
   const pod = cloneJson(old) as Pod;
-  const { name, uid, deletionTimestamp } = pod.metadata;
+  const { name, uid, resourceVersion, deletionTimestamp } = pod.metadata;
   const wantedUid = binding.metadata.uid ?? '';
   if (wantedUid !== '' && wantedUid !== uid) {
     throw preconditionFailed({ group: '', plural: 'pods' }, name, {
       what: 'UID',
       wanted: wantedUid,
       found: uid,
+    });
+  }
+  const wantedVersion = binding.metadata.resourceVersion ?? '';
+  if (wantedVersion !== '' && wantedVersion !== resourceVersion) {
+    throw preconditionFailed({ group: '', plural: 'pods' }, name, {
+      what: 'ResourceVersion',
+      wanted: wantedVersion,
+      found: resourceVersion,
     });
   }
   if (deletionTimestamp !== undefined) {
@@ -88,6 +96,7 @@ function planBinding(verbs: ApiContext, { old, binding, node }: Bind): Plan {
     pod.metadata.labels = { ...pod.metadata.labels, ...binding.metadata.labels };
   }
   pod.status = { ...pod.status, conditions: scheduledConditions(pod, nowIso(verbs.clock)) };
+  delete pod.status.nominatedNodeName;
   return { object: pod };
 }
 

@@ -56,6 +56,11 @@ export async function createToken(request: VerbRequest, body: unknown): Promise<
     const why = 'must match the service account name if specified';
     throw invalid(SUBJECT, name, [invalidField('metadata.name', wanted, why)]);
   }
+  const wantedUid = tokenRequest.metadata.uid ?? '';
+  if (wantedUid !== '' && wantedUid !== uid) {
+    const why = `the UID in the token request (${wantedUid}) does not match the UID of the service account (${uid})`;
+    throw conflict({ group: EXPECTED.group, plural: EXPECTED.kind }, name, why);
+  }
   checkExpiration(expirationSeconds);
   const audiences = tokenRequest.spec?.audiences ?? [];
   const boundObject = boundObjectOf(verbs, namespace, tokenRequest);

@@ -151,6 +151,8 @@ t.test('token: is issued for the account, its uid and the requested audience', a
   ]);
   const short = verbs.create(context(), where, { spec: { expirationSeconds: 5 } });
   t.match(await failing(short), { code: 422 });
+  const ofAnother = verbs.create(context(), where, { metadata: { uid: 'other' }, spec });
+  t.match(await failing(ofAnother), { code: 409, message: /UID of the service account/ });
 });
 
 t.test('subresources: an unsupported one is MethodNotAllowed', async (t) => {
