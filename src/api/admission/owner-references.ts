@@ -12,26 +12,32 @@ import { refuse } from './types.ts';
 
 export const ownerReferences: AdmissionPlugin = {
   name: 'OwnerReferencesPermissionEnforcement',
-  handles: ({ subresource }, operation) => subresource === undefined && operation !== 'delete',
-  async validate(request) {
-    const { target, object, old } = request;
-    const owners = object.metadata.ownerReferences ?? [];
-    const before = old?.metadata.ownerReferences ?? [];
-    if (sameMeaning(owners, before)) return;
+  handles: (_target, operation) => operation !== 'delete',
+  validate: review,
+  // The status of many kinds can be written together with their metadata.
+  validateSubresource: (request) => (request.own === undefined ? review(request) : undefined),
+};
+
+async function review(request: AdmissionRequest): Promise<void> {
+  const { target, object, old } = request;
+  const owners = object.metadata.ownerReferences ?? [];
+  const before = old?.metadata.ownerReferences ?? [];
+  if (sameMeaning(owners, before)) return;
+  // The creator of an object may choose its owners.
+  if (old !== undefined) {
     const { group, plural } = target.kind;
-    const { name } = object.metadata;
-    const self = await mayDelete(request, { group, plural, name });
+    const self = await mayDelete(request, { group, plural, name: object.metadata.name });
     if (!self.allowed) {
       refuse(request, `cannot set an ownerRef on a resource you can't delete: ${self.reason}`);
     }
-    const byUid = new Map(before.map((owner) => [owner.uid, owner]));
-    for (const owner of owners) {
-      const had = byUid.get(owner.uid);
-      if (owner.blockOwnerDeletion !== true || had?.blockOwnerDeletion === true) continue;
-      await checkOwner(request, owner);
-    }
-  },
-};
+  }
+  const byUid = new Map(before.map((owner) => [owner.uid, owner]));
+  for (const owner of owners) {
+    const had = byUid.get(owner.uid);
+    if (owner.blockOwnerDeletion !== true || had?.blockOwnerDeletion === true) continue;
+    await checkOwner(request, owner);
+  }
+}
 
 async function checkOwner(
   request: AdmissionRequest,

@@ -13,13 +13,24 @@ const SELECTOR_ANNOTATION = 'scheduler.alpha.kubernetes.io/node-selector';
 /** AlwaysPullImages: prevents use of images that were pulled with other users' credentials. */
 export const alwaysPullImages: AdmissionPlugin = {
   name: 'AlwaysPullImages',
-  handles: writing('', 'Pod', 'create'),
-  mutate({ object }) {
-    for (const container of containersOf(object as Pod)) container.imagePullPolicy = 'Always';
-    for (const { image } of (object as Pod).spec.volumes ?? [])
-      if (image) image.pullPolicy = 'Always';
+  handles: writing('', 'Pod', 'create', 'update'),
+  mutate(request) {
+    if (!hasNewImage(request)) return;
+    const pod = request.object as Pod;
+    for (const container of containersOf(pod)) container.imagePullPolicy = 'Always';
+    for (const { image } of pod.spec.volumes ?? []) if (image) image.pullPolicy = 'Always';
   },
 };
+
+/**
+ * True for a new pod, and for an update to an image that the pod did not have. Validation refuses
+ * that update if the pod has another pull policy, since the policy is immutable.
+ */
+function hasNewImage({ object, old }: AdmissionRequest): boolean {
+  if (old === undefined) return true;
+  const known = new Set(containersOf(old as Pod).map(({ image }) => image));
+  return containersOf(object as Pod).some(({ image }) => !known.has(image));
+}
 
 function containersOf({ spec }: Pod) {
   return [...spec.containers, ...(spec.initContainers ?? [])];
@@ -72,7 +83,7 @@ export function labelsOfSelector(text: string): Record<string, string> {
  */
 export const extendedResourceToleration: AdmissionPlugin = {
   name: 'ExtendedResourceToleration',
-  handles: writing('', 'Pod', 'create'),
+  handles: writing('', 'Pod', 'create', 'update'),
   mutate({ object }) {
     const pod = object as Pod;
     const names = containersOf(pod)

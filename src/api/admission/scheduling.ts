@@ -3,8 +3,15 @@
  * tolerations.
  */
 
+import { assignOptional } from '../../resources/common/declare-kind.ts';
 import { inheritLease } from '../../resources/core/pod/fencing-lease.ts';
-import type { Node, Pod, PriorityClass, Toleration } from '../../resources/generated/kinds.ts';
+import type {
+  Node,
+  Pod,
+  PodSpec,
+  PriorityClass,
+  Toleration,
+} from '../../resources/generated/kinds.ts';
 import { SYSTEM_PRIORITIES } from '../../resources/scheduling/priority-class.ts';
 import { objectKey, resourcePrefix } from '../../store/keys.ts';
 import type { ApiContext } from '../objects/context.ts';
@@ -16,13 +23,30 @@ const NOT_READY = { key: 'node.kubernetes.io/not-ready', effect: 'NoSchedule' } 
 
 const TAINTS = ['node.kubernetes.io/not-ready', 'node.kubernetes.io/unreachable'] as const;
 
-/** Priority: resolves a pod's priorityClassName. */
+const writesPod = writing('', 'Pod', 'create', 'update');
+const writesClass = writing('scheduling.k8s.io', 'PriorityClass', 'create', 'update');
+
+/** Priority: resolves a pod's priorityClassName, and allows only one default class. */
 export const podPriority: AdmissionPlugin = {
   name: 'Priority',
-  handles: writing('', 'Pod', 'create'),
+  handles: (target, operation) => writesPod(target, operation) || writesClass(target, operation),
+  validate(request) {
+    const { verbs, target, object, old } = request;
+    if (target.kind.kind === 'Pod' || (object as PriorityClass).globalDefault !== true) return;
+    // Concurrent writes and earlier releases can leave several defaults; they remain updatable.
+    if ((old as PriorityClass | undefined)?.globalDefault === true) return;
+    const name = globalDefault(verbs)?.metadata.name;
+    if (name === undefined) return;
+    refuse(
+      request,
+      `PriorityClass ${name} is already marked as default. Only one default can exist`,
+    );
+  },
   mutate(request) {
-    const { verbs, object } = request;
+    const { verbs, target, object, old } = request;
+    if (target.kind.kind !== 'Pod') return;
     const { spec } = object as Pod;
+    if (old !== undefined) return keepPriority(spec, (old as Pod).spec);
     const name = spec.priorityClassName ?? '';
     const found = name === '' ? globalDefault(verbs) : priorityClass(verbs, name);
     if (name !== '' && found === undefined) {
@@ -44,6 +68,12 @@ export const podPriority: AdmissionPlugin = {
     if (found !== undefined) inheritLease(object as Pod, found);
   },
 };
+
+/** The manifest that a pod was created from lacks the fields that this plugin set. Mutates. */
+function keepPriority(spec: PodSpec, old: PodSpec): void {
+  assignOptional(spec, 'priority', spec.priority ?? old.priority);
+  assignOptional(spec, 'preemptionPolicy', spec.preemptionPolicy ?? old.preemptionPolicy);
+}
 
 const GROUP = { group: 'scheduling.k8s.io', plural: 'priorityclasses' };
 
@@ -89,7 +119,7 @@ export const taintNodesByCondition: AdmissionPlugin = {
  */
 export const defaultTolerationSeconds: AdmissionPlugin = {
   name: 'DefaultTolerationSeconds',
-  handles: writing('', 'Pod', 'create', 'update'),
+  handles: writesPod,
   mutate({ object, verbs }) {
     // The target's kind determines the object's type.
     const { spec } = object as Pod;

@@ -177,12 +177,18 @@ t.test(
     const owner = { apiVersion: 'v1', kind: 'Pod', name: 'p', uid: 'u' };
     const owned = configMap('a', {}, { ownerReferences: [owner] });
     const where = target('configmaps', 'default');
-    t.match(await failing(verbs.create(somebody, where, structuredClone(owned))), {
-      code: 403,
-      message: /cannot set an ownerRef on a resource you can't delete/,
-    });
-    t.equal(parse(await verbs.create(somebody, where, configMap('b'))).metadata.name, 'b');
-    t.equal(parse(await verbs.create(context(), where, owned)).metadata.name, 'a');
+    await t.resolves(verbs.create(somebody, where, owned), 'a creator chooses the owners');
+    await verbs.create(somebody, where, configMap('b'));
+    const adopt = (by = somebody) =>
+      verbs.update(by, { ...where, name: 'b' }, configMap('b', {}, { ownerReferences: [owner] }));
+    const refusal = { code: 403, message: /cannot set an ownerRef on a resource you can't delete/ };
+    t.match(await failing(adopt()), refusal);
+    await t.resolves(adopt(context()));
+    const made = await verbs.create(context(), target('services', 'default'), service('a'));
+    const body = parse(made);
+    body.metadata.ownerReferences = [owner];
+    const status = target('services', 'default', 'a', 'status');
+    t.match(await failing(verbs.update(somebody, status, body)), refusal, 'through the status');
   },
 );
 
