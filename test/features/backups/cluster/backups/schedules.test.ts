@@ -10,6 +10,7 @@ import type {
   BackupSchedule,
   ScheduleStatus,
 } from '../../../../../src/features/backups/kinds/backup-schedule.ts';
+import { objectKey } from '../../../../../src/store/keys.ts';
 import { Site } from './site.ts';
 
 const time = (text: string) => `2026-03-${text}:00Z`;
@@ -131,6 +132,23 @@ t.test('backups: a schedule that cannot work is refused, with its field', async 
   ];
   for (const [spec, message] of cases)
     await t.rejects(site.schedule({ ...spec, suspend: true }), message);
+});
+
+t.test('backups: a stored schedule that would be refused now remains updatable', async (t) => {
+  const site = await Site.start(t);
+  await site.schedule({ suspend: true });
+  const { client, store } = site.cluster;
+  const key = objectKey({ group: 'skein.io', plural: 'backupschedules', name: 'nightly' });
+  const text = JSON.stringify(store.get(key)?.object)
+    .replace('0 23 * * *', 'daily')
+    .replace(/"resourceVersion":"\d+"/, '"resourceVersion":""');
+  const revisionOffset = text.indexOf('"resourceVersion":""') + '"resourceVersion":"'.length;
+  const put = { op: 'put', key, value: Buffer.from(text), revisionOffset } as const;
+  await store.transact({ checks: [], operations: [put] });
+  const patch = (body: object) =>
+    client.patch('backupschedules.skein.io', { name: 'nightly' }, { type: 'merge', body } as never);
+  await t.resolves(patch({ metadata: { labels: { a: 'b' } } }));
+  await t.rejects(patch({ spec: { timeout: '1d' } }), /spec.timeout/);
 });
 
 t.test('backups: a run fails without its Secret, its node or a replica', async (t) => {
