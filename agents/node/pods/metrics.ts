@@ -11,7 +11,7 @@ import {
 } from '../../../src/lib/instruments.ts';
 import type { Pod, Volume } from '../../common/kinds.ts';
 import type { ContainerRuntime, ControlGroups, PullOutcome } from './ports.ts';
-import type { CheckResult } from './state/containers.ts';
+import type { CheckResult, ContainerExit, ContainerRecord } from './state/containers.ts';
 import type { PodRecord } from './state/record.ts';
 
 export type ProbeRun = {
@@ -55,6 +55,19 @@ const POD_START: Metric = {
 const RELIST = histogram('kubelet_pleg_relist_duration_seconds', 'Time of listing all containers.');
 const RELIST_INTERVAL = histogram('kubelet_pleg_relist_interval_seconds', 'Time between lists.');
 const EVICTIONS = counter('kubelet_evictions', 'Pods evicted by node pressure.', 'eviction_signal');
+const TERMINATED = counter(
+  'kubelet_terminated_containers_total',
+  'Containers that have ended.',
+  'container_type',
+  'exit_code',
+  'reason',
+);
+const CONTAINER_TYPES = {
+  main: 'container',
+  init: 'init_container',
+  sidecar: 'init_container',
+  ephemeral: 'ephemeral_container',
+} as const;
 const STORAGE: Metric = {
   ...histogram('storage_operation_duration_seconds', 'Time of setting up a volume.'),
   labels: ['migrated', 'operation_name', 'status', 'volume_plugin'],
@@ -169,15 +182,21 @@ export class KubeletMetrics {
     this.#page.of(EVICTIONS, evictionSignal).add();
   }
 
-  /** Returns a function that times each sync of a pod, and its start unless it was adopted. */
+  /**
+   * Returns a function that times each sync of a pod, and its start unless it was adopted. It also
+   * counts the containers that end.
+   */
   podWorker(initial: PodRecord): (sync: () => PodRecord) => void {
     const isNew = initial.sandbox.kind !== 'ready' && !initial.frozen && !hasStarted(initial);
     let sinceSeen = isNew ? this.#stopwatch() : undefined;
     const syncs = this.#page.of(WORKER, 'sync');
+    let previous = initial;
     return (sync) => {
       const elapsed = this.#stopwatch();
       const record = sync();
       syncs.observe(elapsed());
+      this.#countExits(previous, record);
+      previous = record;
       if (sinceSeen === undefined || !hasStarted(record)) return;
       this.#page.of(POD_START).observe(sinceSeen());
       sinceSeen = undefined;
@@ -203,6 +222,16 @@ export class KubeletMetrics {
       if (result !== 'success') return;
       use(PROBE_DURATION, container, namespace, name, type).observe(tookMs / 1000);
     };
+  }
+
+  #countExits(before: PodRecord, after: PodRecord): void {
+    for (const [name, container] of after.containers) {
+      const exit = latestExit(container);
+      const known = latestExit(before.containers.get(name));
+      if (!exit?.containerId || exit.containerId === known?.containerId) continue;
+      const type = CONTAINER_TYPES[container.role];
+      this.#page.of(TERMINATED, type, String(exit.exitCode), exit.reason).add();
+    }
   }
 
   /** Returns a function that gives the seconds elapsed since this call. */
@@ -259,4 +288,8 @@ function pluginOf(volume: Volume): string {
   const source = Object.keys(volume).find((field) => field !== 'name') ?? '';
   const name = source === 'configMap' ? source : source.replace(/[A-Z]+/g, '-$&');
   return `kubernetes.io/${name.toLowerCase()}`;
+}
+
+function latestExit(container: ContainerRecord | undefined): ContainerExit | undefined {
+  return container?.phase.kind === 'exited' ? container.phase.exit : container?.last;
 }
