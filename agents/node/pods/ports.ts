@@ -214,6 +214,8 @@ export type RuntimeInfo = {
   readonly rootDir: string;
   /** The runtime's cgroup driver. */
   readonly groupDriver: 'cgroupfs' | 'systemd';
+  /** The names of the runtime handlers; '' is the default handler. */
+  readonly handlers: readonly string[];
   /** The runtime handlers that support `RuntimeMount.recursive`; '' is the default handler. */
   readonly recursiveReadOnly: readonly string[];
 };

@@ -76,6 +76,7 @@ const ALWAYS_WRITTEN: ReadonlySet<string> = new Set([
   'ClusterRole.rules',
   'Event.reportingComponent',
   'Event.reportingInstance',
+  'NodeRuntimeHandler.name',
   'PodDisruptionBudgetStatus.currentHealthy',
   'PodDisruptionBudgetStatus.desiredHealthy',
   'PodDisruptionBudgetStatus.disruptionsAllowed',

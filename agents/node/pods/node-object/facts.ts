@@ -6,6 +6,8 @@ import { arch, availableParallelism, release, totalmem } from 'node:os';
 export type NodeFacts = {
   readonly cpus: number;
   readonly memoryBytes: number;
+  /** Default 0. */
+  readonly swapBytes?: number;
   readonly diskBytes: number;
   /** Preallocated bytes by page size, such as 2Mi. */
   readonly hugePages: Readonly<Record<string, number>>;
@@ -47,6 +49,7 @@ export async function readNodeFacts(directory: string): Promise<NodeFacts> {
   return {
     cpus: availableParallelism(),
     memoryBytes: totalmem(),
+    swapBytes: 1024 * Number(/^SwapTotal:\s*(\d+)/m.exec(await textOf('/proc/meminfo'))?.[1] ?? 0),
     diskBytes: disk.blocks * disk.bsize,
     hugePages: await readHugePages(),
     pidsMax: await readPidsMax(),

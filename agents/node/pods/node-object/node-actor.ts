@@ -174,6 +174,7 @@ async function observeNode(
   return {
     facts,
     runtimeVersion: info.version,
+    runtime: info,
     images,
     devices: deps.devices.counts(),
     pressures: deps.pressures(),

@@ -11,7 +11,7 @@ import { PROVIDED_IP_ANNOTATION } from '../../../common/node-addresses.ts';
 import { VOLUME_SPACE, type VolumeSpace } from '../../../common/volume-space.ts';
 import type { DeviceCounts } from '../devices/devices.ts';
 import type { Pressure } from '../eviction/pressure.ts';
-import type { ImageSummary } from '../ports.ts';
+import type { ImageSummary, RuntimeInfo } from '../ports.ts';
 import { allocatableOf, capacityOf, extendedResources, type Reservations } from './allocatable.ts';
 import type { NodeFacts } from './facts.ts';
 import { initialSpec, type Registration } from './registration.ts';
@@ -31,6 +31,8 @@ export type NodeIdentity = Registration & {
 export type NodeObservation = {
   readonly facts: NodeFacts;
   readonly runtimeVersion: string;
+  /** Default: the Node reports neither runtime handlers nor features. */
+  readonly runtime?: Pick<RuntimeInfo, 'handlers' | 'recursiveReadOnly'>;
   /** Default: no resources of device plugins. */
   readonly devices?: DeviceCounts;
   readonly images: readonly ImageSummary[];
@@ -43,6 +45,15 @@ export type NodeObservation = {
 
 const IMAGES_MAX = 50;
 const NAMES_MAX = 5;
+/** The status fields that a patch sends whole. */
+const WHOLE_FIELDS = [
+  'nodeInfo',
+  'images',
+  'daemonEndpoints',
+  'declaredFeatures',
+  'features',
+  'runtimeHandlers',
+] as const;
 
 /** The labels that the kubelet reconciles. */
 export function nodeLabels(
@@ -102,7 +113,7 @@ export function nodeStatus(
     readonly nowMs: number;
   },
 ): NodeStatus {
-  const { facts, devices } = observation;
+  const { facts, devices, runtime } = observation;
   const own = capacityOf(facts, identity.podsMax);
   // Extended resources have no reservations.
   const extended = extendedResources(context.current?.capacity, own);
@@ -132,7 +143,18 @@ export function nodeStatus(
       kubeProxyVersion: '',
       operatingSystem: 'linux',
       architecture: facts.architecture,
+      ...(facts.swapBytes ? { swap: { capacity: facts.swapBytes } } : {}),
     },
+    ...(runtime && {
+      features: { supplementalGroupsPolicy: true },
+      runtimeHandlers: runtime.handlers.map((name) => ({
+        name,
+        features: {
+          recursiveReadOnlyMounts: runtime.recursiveReadOnly.includes(name),
+          userNamespaces: false,
+        },
+      })),
+    }),
     declaredFeatures: [...DECLARED_FEATURES],
     images: statusImages(observation.images),
     conditions: conditions(observation, context),
@@ -153,9 +175,18 @@ export function nodeStatusPatch(
     );
     status[field] = { ...desired[field], ...Object.fromEntries(gone.map((name) => [name, null])) };
   }
-  for (const field of ['nodeInfo', 'images', 'daemonEndpoints', 'declaredFeatures'] as const) {
-    if (!isDeepStrictEqual(plain(current?.[field]), plain(desired[field])))
+  // A leader of release 0.5.0 drops the default handler's empty name.
+  const runtimeHandlers = current?.runtimeHandlers?.map((one) => ({
+    ...one,
+    name: one.name ?? '',
+  }));
+  const stored = { ...current, runtimeHandlers };
+  for (const field of WHOLE_FIELDS) {
+    if (!isDeepStrictEqual(plain(stored[field]), plain(desired[field])))
       status[field] = desired[field];
+  }
+  if (current?.nodeInfo?.swap && !desired.nodeInfo?.swap) {
+    status['nodeInfo'] = { ...desired.nodeInfo, swap: null };
   }
   if (!isDeepStrictEqual(plain(current?.addresses), plain(desired.addresses))) {
     status['addresses'] = [{ $patch: 'replace' }, ...(desired.addresses ?? [])];

@@ -118,6 +118,7 @@ class DockerRuntime implements ContainerRuntime {
       version,
       rootDir: containerdRoot ?? info.DockerRootDir ?? '/var/lib/docker',
       groupDriver: info.CgroupDriver === 'systemd' ? 'systemd' : 'cgroupfs',
+      handlers: ['', ...Object.keys(info.Runtimes ?? {}).sort()],
       recursiveReadOnly: recursiveReadOnlyRuntimes(info),
     };
   }

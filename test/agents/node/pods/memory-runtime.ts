@@ -123,7 +123,13 @@ export class MemoryRuntime implements ContainerRuntime {
   }
 
   async info(): Promise<RuntimeInfo> {
-    return { version: 'memory://1', rootDir: '/', groupDriver: 'cgroupfs', recursiveReadOnly: [] };
+    return {
+      version: 'memory://1',
+      rootDir: '/',
+      groupDriver: 'cgroupfs',
+      handlers: [''],
+      recursiveReadOnly: [],
+    };
   }
 
   async ensureSandboxImage(image: string): Promise<void> {

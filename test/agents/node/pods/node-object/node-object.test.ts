@@ -140,3 +140,24 @@ t.test('node: extended resources are kept and become allocatable', async (t) => 
   const patch = nodeStatusPatch(taken, without) as { status: { allocatable: object } };
   t.strictSame(patch.status.allocatable, { ...first.allocatable, 'example.com/dongle': null });
 });
+
+t.test('node: the status has runtime handlers, features and swap', async (t) => {
+  const runtime = { handlers: ['', 'runsc'], recursiveReadOnly: [''] };
+  const context = { previous: undefined, nowMs: 0 };
+  const facts = { ...FACTS, swapBytes: GIB };
+  const status = nodeStatus(IDENTITY, { ...SIGHT, facts, runtime }, context);
+  t.strictSame(status.runtimeHandlers, [
+    { name: '', features: { recursiveReadOnlyMounts: true, userNamespaces: false } },
+    { name: 'runsc', features: { recursiveReadOnlyMounts: false, userNamespaces: false } },
+  ]);
+  t.strictSame(status.features, { supplementalGroupsPolicy: true });
+  t.strictSame(status.nodeInfo?.swap, { capacity: GIB });
+  const unnamed = status.runtimeHandlers?.map(({ name, features }) =>
+    name ? { name, features } : { features },
+  );
+  const stored = { ...status, runtimeHandlers: unnamed } as typeof status;
+  t.equal(nodeStatusPatch(stored, status), undefined, 'as release 0.5.0 stores it');
+  const without = nodeStatus(IDENTITY, { ...SIGHT, runtime }, context);
+  const nodeInfo = { ...without.nodeInfo, swap: null };
+  t.strictSame(nodeStatusPatch(status, without), { status: { nodeInfo } });
+});
