@@ -4,6 +4,7 @@ import { isoSeconds } from '../../../../src/lib/iso-seconds.ts';
 import { findCondition } from '../../../../src/resources/common/conditions.ts';
 import type { PodCondition } from '../../../common/kinds.ts';
 import { containersOf } from '../common/pod-spec.ts';
+import { isStatic } from '../common/static-pods.ts';
 import { blocksInitialization, isReady } from '../containers/container-state.ts';
 import { resizingContainers } from '../containers/resize.ts';
 import { isRestartingAll, RESTART_ALL } from '../containers/restart-all.ts';
@@ -27,8 +28,11 @@ export function conditionsOf(
   nowMs: number,
 ): PodCondition[] {
   const { previous } = inputs;
-  const condition = (type: string, state: ConditionState) =>
-    conditionOf(previous, type, state, nowMs);
+  const { generation } = record.pod.metadata;
+  const condition = (type: string, state: ConditionState) => ({
+    ...conditionOf(previous, type, state, nowMs),
+    ...(generation && !isStatic(record.pod) ? { observedGeneration: generation } : {}),
+  });
   const initialized = initializedState(record, inputs.phase, previous);
   const containersReady = containersReadyState(record, inputs.phase);
   const ready = readyState(record, containersReady);
@@ -67,6 +71,8 @@ function resizeConditions(
     conditions.push({
       ...conditionOf(previous, type, { ...state, ok: true }, nowMs),
       observedGeneration,
+      // Written only along with another change of the condition.
+      lastProbeTime: isoSeconds(nowMs),
     });
   if (resizePending) add('PodResizePending', resizePending);
   const changing = resizingContainers(record);

@@ -50,7 +50,7 @@ export function statusPatch(
   }
   const conditions = (desired.conditions ?? []).flatMap((next) => {
     const old = findCondition({ status: current }, next.type);
-    return same(stripProbeTime(old), next) ? [] : [conditionPatch(old, next)];
+    return same(stripProbeTime(old), stripProbeTime(next)) ? [] : [conditionPatch(old, next)];
   });
   for (const { type } of current?.conditions ?? []) {
     const over = TRANSIENT_CONDITIONS.has(type) && !hasCondition({ status: desired }, type);
@@ -90,6 +90,7 @@ function conditionPatch(old: PodCondition | undefined, next: PodCondition): obje
     ...next,
     ...(old?.reason && !next.reason ? { reason: null } : {}),
     ...(old?.message && !next.message ? { message: null } : {}),
+    ...(old?.observedGeneration && !next.observedGeneration ? { observedGeneration: null } : {}),
   };
 }
 
@@ -97,11 +98,11 @@ function replaced(list: readonly unknown[]): unknown[] {
   return [{ $patch: 'replace' }, ...list];
 }
 
-/** Drops the condition fields that the server adds. */
+/** lastProbeTime alone is no reason for a write. */
 function stripProbeTime(condition: PodCondition | undefined): PodCondition | undefined {
   if (condition === undefined) return undefined;
-  const { lastProbeTime: _, observedGeneration, ...rest } = condition;
-  return TRANSIENT_CONDITIONS.has(rest.type) ? { ...rest, observedGeneration } : rest;
+  const { lastProbeTime: _, ...rest } = condition;
+  return rest;
 }
 
 /** Equal as JSON: an undefined field counts as absent. */
