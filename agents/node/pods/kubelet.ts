@@ -254,9 +254,13 @@ export class Kubelet {
 
   #devices(events: EventRecorder): Devices {
     const { nodeName } = this.#options;
-    const onChange = () => this.#node?.tell({ kind: 'sync' });
+    const onChange = (): void => {
+      this.#node?.tell({ kind: 'sync' });
+      for (const uid of devices.holders()) this.supervisor?.child(uid)?.tell({ kind: 'sync' });
+    };
     const own = { nodeName, onChange, events: recorderOn(events), signal: this.#agent.signal };
-    return new Devices({ ...this.#deps, ...own }, this.#options);
+    const devices: Devices = new Devices({ ...this.#deps, ...own }, this.#options);
+    return devices;
   }
 
   #imageCollector(events: EventRecorder, settings: PodSettings): ImageCollector | undefined {

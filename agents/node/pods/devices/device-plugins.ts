@@ -3,7 +3,7 @@
 import { messageOf } from '../../../../src/lib/errors.ts';
 import { KeyedMutex } from '../../../../src/lib/keyed-mutex.ts';
 import { quantityOf, unitsOf } from '../../../../src/resources/common/quantity.ts';
-import type { Pod } from '../../../common/kinds.ts';
+import type { Pod, ResourceStatus } from '../../../common/kinds.ts';
 import { type AnyContainer, containersOf, uidOf } from '../common/pod-spec.ts';
 import type { ContainerAllocateResponse } from '../plugins/generated/device-plugin.generated.ts';
 import { grpcMessageOf } from '../plugins/grpc.ts';
@@ -60,6 +60,22 @@ export class DevicePlugins {
   /** True if the pod has devices of this resource. */
   holds(podUid: string, resource: string): boolean {
     return this.#allocations.some((one) => one.podUid === podUid && one.resource === resource);
+  }
+
+  /** The devices of a container, each with the health that its plugin has last reported. */
+  healthOf(podUid: string, container: string): ResourceStatus[] {
+    return this.#allocations
+      .filter((one) => one.podUid === podUid && one.container === container)
+      .map(({ resource: name, ids }) => {
+        const { unhealthy } = this.endpoints.resources.get(name) ?? {};
+        const healthOf = (id: string) => (unhealthy?.has(id) ? 'Unhealthy' : 'Healthy');
+        return { name, resources: ids.map((id) => ({ resourceID: id, health: healthOf(id) })) };
+      });
+  }
+
+  /** The uids of the pods that have devices. */
+  holders(): ReadonlySet<string> {
+    return new Set(this.#allocations.map(({ podUid }) => podUid));
   }
 
   /** Allocates for all containers. A pod keeps its earlier devices if all of them are healthy. */

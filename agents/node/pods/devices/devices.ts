@@ -5,7 +5,7 @@ import { sleep } from '../../../../src/lib/async.ts';
 import { backoffMs } from '../../../../src/lib/backoff.ts';
 import { messageOf } from '../../../../src/lib/errors.ts';
 import { formatQuantity, quantityFromUnits } from '../../../../src/resources/common/quantity.ts';
-import type { Pod } from '../../../common/kinds.ts';
+import type { Pod, ResourceStatus } from '../../../common/kinds.ts';
 import { withPatience } from '../common/deadlines.ts';
 import { type EventRecorder, podSubject } from '../common/events.ts';
 import { type AnyContainer, uidOf } from '../common/pod-spec.ts';
@@ -91,6 +91,16 @@ export class Devices {
   /** True if the pod has devices of this resource. */
   holds(podUid: string, resource: string): boolean {
     return this.#plugins?.holds(podUid, resource) ?? false;
+  }
+
+  /** The `allocatedResourcesStatus` of a container: the devices of device plugins only. */
+  healthOf(podUid: string, container: string): ResourceStatus[] {
+    return this.#plugins?.healthOf(podUid, container) ?? [];
+  }
+
+  /** The uids of the pods that have devices of device plugins. */
+  holders(): Iterable<string> {
+    return this.#plugins?.holders() ?? [];
   }
 
   /** Allocates and prepares the pod's devices, before each sandbox. Rejects with the reason. */

@@ -20,7 +20,7 @@ export type EndpointsDeps = {
   readonly clock: Clock;
   readonly log: Logger;
   readonly signal: AbortSignal;
-  /** Called when a resource's number of devices, or of healthy devices, has changed. */
+  /** Called when a resource's number of devices, or the health of one, has changed. */
   readonly onChange: () => void;
 };
 
@@ -34,6 +34,8 @@ type Resource = {
   readonly replaced: AbortController;
   connection: Connection | undefined;
   healthy: ReadonlySet<string>;
+  /** As last reported: unlike `healthy`, it outlasts the plugin's connection. */
+  unhealthy: ReadonlySet<string>;
   capacity: number;
   /** True once the resource has had no plugin for `GRACE_MS`. */
   isRetired: boolean;
@@ -135,6 +137,7 @@ export class PluginEndpoints {
       replaced: new AbortController(),
       connection,
       healthy,
+      unhealthy: this.#resources.get(name)?.unhealthy ?? new Set<string>(),
       capacity,
       isRetired: false,
     };
@@ -146,15 +149,18 @@ export class PluginEndpoints {
   async #follow(name: string, resource: Resource): Promise<void> {
     const { log, onChange } = this.#deps;
     const signal = this.#signalOf(resource);
+    const summary = () =>
+      [resource.capacity, resource.healthy.size, ...[...resource.unhealthy].sort()].join();
     try {
       for await (const { devices } of this.connection(name).client.listAndWatch({}, { signal })) {
-        const before = [resource.capacity, resource.healthy.size].join();
+        const before = summary();
         resource.capacity = new Set(devices.map(({ ID }) => ID)).size;
         resource.healthy = new Set(
           devices.flatMap(({ ID, health }) => (health === 'Healthy' ? ID : [])),
         );
+        resource.unhealthy = new Set(devices.map(({ ID }) => ID)).difference(resource.healthy);
         // Many plugins repeat their list every few seconds.
-        if (before !== [resource.capacity, resource.healthy.size].join()) onChange();
+        if (before !== summary()) onChange();
       }
     } catch (error) {
       if (signal.aborted) return;

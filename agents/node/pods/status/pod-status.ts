@@ -6,6 +6,7 @@ import { qosClassOf } from '../../../../src/resources/core/pod/qos.ts';
 import type {
   ContainerStatus,
   PodStatus,
+  ResourceStatus,
   VolumeMount,
   VolumeMountStatus,
 } from '../../../common/kinds.ts';
@@ -30,15 +31,23 @@ export type NodeAddresses = {
   readonly hostIPs: readonly string[];
 };
 
+/** The health of a container's devices. */
+type HealthOf = (container: string) => ResourceStatus[];
+
 type ContainerState = NonNullable<ContainerStatus['state']>;
 
 /** All status fields that the kubelet owns; `previous` is the status in the API. */
 export function statusOf(
   record: PodRecord,
-  context: { readonly node: NodeAddresses; readonly previous: PodStatus | undefined },
+  context: {
+    readonly node: NodeAddresses;
+    readonly previous: PodStatus | undefined;
+    /** Default: no container has devices. */
+    readonly healthOf?: HealthOf;
+  },
   nowMs: number,
 ): PodStatus {
-  const { node, previous } = context;
+  const { node, previous, healthOf } = context;
   const { pod, lifecycle, sandbox } = record;
   const { generation } = pod.metadata;
   const phase = phaseOf(record);
@@ -63,7 +72,9 @@ export function statusOf(
       { phase, sandboxReady: sandbox.kind === 'ready', previous: previous?.conditions ?? [] },
       nowMs,
     ),
-    ...(reported?.rejected ? {} : { ...podResourcesOf(record), ...containerStatuses(record) }),
+    ...(reported?.rejected
+      ? {}
+      : { ...podResourcesOf(record), ...containerStatuses(record, healthOf) }),
   };
 }
 
@@ -124,7 +135,7 @@ function exitCodeOf(phase: ContainerRecord['phase']): number | undefined {
   return phase.kind === 'exited' ? phase.exit.exitCode : undefined;
 }
 
-function containerStatuses(record: PodRecord): Partial<PodStatus> {
+function containerStatuses(record: PodRecord, healthOf: HealthOf | undefined): Partial<PodStatus> {
   const main: ContainerStatus[] = [];
   const init: ContainerStatus[] = [];
   const ephemeral: ContainerStatus[] = [];
@@ -132,7 +143,11 @@ function containerStatuses(record: PodRecord): Partial<PodStatus> {
     const container = record.containers.get(spec.name);
     if (container === undefined) continue;
     const list = role === 'main' ? main : role === 'ephemeral' ? ephemeral : init;
-    list.push(containerStatus(record, container, spec));
+    const health = (role === 'main' && healthOf?.(spec.name)) || [];
+    list.push({
+      ...containerStatus(record, container, spec),
+      ...(health.length > 0 && { allocatedResourcesStatus: health }),
+    });
   }
   return {
     containerStatuses: main,

@@ -5,7 +5,7 @@ import { isConflict, isForbidden, isNotFound } from '../../../../src/client/erro
 import { backoffMs } from '../../../../src/lib/backoff.ts';
 import { messageOf } from '../../../../src/lib/errors.ts';
 import { findCondition, isConditionTrue } from '../../../../src/resources/common/conditions.ts';
-import type { Pod, PodStatus } from '../../../common/kinds.ts';
+import type { Pod, PodStatus, ResourceStatus } from '../../../common/kinds.ts';
 import { isOutOfService, isReadyButForItsNode } from '../../../common/node-health.ts';
 import { withTimeout } from '../common/deadlines.ts';
 import { isStatic } from '../common/static-pods.ts';
@@ -28,6 +28,8 @@ type StatusInputs = {
   readonly current: PodStatus | undefined;
   readonly hostIPs: readonly string[];
   readonly isHeldBack: boolean;
+  /** The health of the pod's devices, as JSON. */
+  readonly health: string;
 };
 
 export class StatusManager {
@@ -76,7 +78,9 @@ export class StatusManager {
   changed(record: PodRecord): void {
     if (record.frozen || this.#writing || this.#failures > 0) return;
     const { hostIPs } = this.#services.settings;
-    const now = { record, current: this.#current, hostIPs, isHeldBack: this.#isHeldBack() };
+    const { containers } = record.pod.spec;
+    const health = JSON.stringify(containers.flatMap(({ name }) => this.#healthOf(record, name)));
+    const now = { record, current: this.#current, hostIPs, health, isHeldBack: this.#isHeldBack() };
     if (this.#upToDate !== undefined && isSame(this.#upToDate, now)) return;
     const desired = this.#desired(record);
     if (this.#patch(desired) === undefined) {
@@ -161,12 +165,17 @@ export class StatusManager {
 
   #desired(record: PodRecord): PodStatus {
     const { settings, clock } = this.#services;
-    const context = { node: { hostIPs: settings.hostIPs }, previous: this.#current };
+    const healthOf = (container: string) => this.#healthOf(record, container);
+    const context = { node: { hostIPs: settings.hostIPs }, previous: this.#current, healthOf };
     const status = statusOf(record, context, clock.nowMs());
     const held = this.#isHeldBack() && findCondition({ status: this.#current }, 'Ready');
     if (!held || !isConditionTrue({ status }, 'Ready')) return status;
     const conditions = (status.conditions ?? []).map((one) => (one.type === 'Ready' ? held : one));
     return { ...status, conditions };
+  }
+
+  #healthOf({ pod }: PodRecord, container: string): ResourceStatus[] {
+    return this.#services.devices.healthOf(pod.metadata.uid ?? '', container);
   }
 
   /**
@@ -234,6 +243,7 @@ function isSame(one: StatusInputs, other: StatusInputs): boolean {
     one.record === other.record &&
     one.current === other.current &&
     one.hostIPs === other.hostIPs &&
+    one.health === other.health &&
     one.isHeldBack === other.isHeldBack
   );
 }

@@ -97,6 +97,20 @@ t.test(
   },
 );
 
+t.test('device plugin: a pod’s status follows the health of its devices', async (t) => {
+  const { node, plugin, counts } = await start(t);
+  await plugin.start();
+  await counts('3/3');
+  await node.run('p', { containers: [{ ...sleeper, ...widgets(1) }] });
+  const healthOf = (pod?: Pod) => pod?.status?.containerStatuses?.[0]?.allocatedResourcesStatus;
+  t.strictSame(healthOf(await node.podUntil('p', 'is ready', isReady)), [
+    { name: WIDGET, resources: [{ resourceID: 'w2', health: 'Healthy' }] },
+  ]);
+  plugin.markUnhealthy('w2');
+  const isUnhealthy = (pod?: Pod) => healthOf(pod)?.[0]?.resources?.[0]?.health === 'Unhealthy';
+  t.ok(isReady(await node.podUntil('p', 'has an unhealthy device', isUnhealthy)));
+});
+
 t.test('device plugin: a pod keeps its devices while plugin and agent restart', async (t) => {
   const { node, runtime, kubeletDir, plugin, counts, started } = await start(t);
   await plugin.start();
