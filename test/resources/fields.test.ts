@@ -108,13 +108,6 @@ t.test('fields: a warning names what has no effect beside other fields', async (
   t.same(await ofVolume({ local }, { annotations: { [PROVISIONED_BY]: LOCAL_PROVISIONER } }), []);
   t.same(await ofVolume({ hostPath: { path: '/a' }, mountOptions: ['ro'] }), []);
   t.same(await ofVolume({ nfs: { server: 'a', path: '/a' }, mountOptions: ['noatime'] }), []);
-  const ofPod = (securityContext: object) =>
-    warned('pods', pod('a', { spec: { securityContext } }));
-  t.match(await ofPod({ supplementalGroupsPolicy: 'Merge', runAsGroup: 1 }), [
-    /Merge adds no groups/,
-  ]);
-  t.same(await ofPod({ supplementalGroupsPolicy: 'Merge', runAsUser: 1 }), []);
-  t.same(await ofPod({ runAsGroup: 1 }), []);
 });
 
 t.test('fields: each one that is refused is named in the refusal', async (t) => {

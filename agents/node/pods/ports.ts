@@ -12,6 +12,7 @@ import type {
 import type {
   ClusterTrustBundle,
   ConfigMap,
+  LinuxContainerUser,
   Node,
   PersistentVolume,
   PersistentVolumeClaim,
@@ -207,6 +208,9 @@ export type PullProgress = { readonly doneBytes: number; readonly totalBytes: nu
 
 export type ExecResult = { readonly exitCode: number; readonly output: string };
 
+/** The texts of an image's /etc/passwd and /etc/group; empty for a missing file. */
+export type ImageAccounts = { readonly passwd: string; readonly group: string };
+
 export type RuntimeInfo = {
   /** As nodeInfo.containerRuntimeVersion: docker://20.10.24. */
   readonly version: string;
@@ -248,6 +252,14 @@ export interface ContainerRuntime {
    * machine without SELinux.
    */
   seLinuxLabels(id: string, signal: AbortSignal): Promise<SeLinuxLabels | undefined>;
+  /** The user that a container was started as; undefined unless it is running. */
+  processUser(id: string, signal: AbortSignal): Promise<LinuxContainerUser | undefined>;
+  /** Reads a local image, given by its id. `labels` go on a container that exists meanwhile. */
+  imageAccounts(
+    image: string,
+    labels: Readonly<Record<string, string>>,
+    signal: AbortSignal,
+  ): Promise<ImageAccounts>;
   /**
    * Updates the limits of a running container. Rejects if the kernel refuses, for example a memory
    * limit below the usage.

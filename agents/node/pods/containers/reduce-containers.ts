@@ -2,6 +2,7 @@
 
 import { backoffMs } from '../../../../src/lib/backoff.ts';
 import { unreachable } from '../../../../src/lib/invariant.ts';
+import type { LinuxContainerUser } from '../../../common/kinds.ts';
 import { containerSpec, graceSecondsOf } from '../common/pod-spec.ts';
 import type { ContainerLimits } from '../ports.ts';
 import type {
@@ -36,6 +37,7 @@ type Run = {
   readonly hash: string;
   /** Default false. */
   readonly hasRecursiveMounts?: boolean;
+  readonly user?: LinuxContainerUser | undefined;
 };
 
 type Message<Kind> = Extract<ContainerMessage, { kind: Kind }>;
@@ -94,7 +96,13 @@ export function adoptContainers(step: ContainersStep, found: readonly AdoptedCon
     } = run;
     if (last) updateContainer(step, name, { last });
     if (exit) {
-      updateContainer(step, name, { restartCount, imageId, hash, hasRecursiveMounts });
+      updateContainer(step, name, {
+        restartCount,
+        imageId,
+        hash,
+        hasRecursiveMounts,
+        user: run.user,
+      });
       setExited(step, name, exit);
       continue;
     }
@@ -258,6 +266,7 @@ function setRunning(step: ContainersStep, name: string, run: Run): void {
     imageId,
     hash,
     hasRecursiveMounts,
+    user: run.user,
     everCreated: true,
     pullFailures: 0,
   });

@@ -4,16 +4,18 @@ import { hasCode, messageOf } from '../../../../src/lib/errors.ts';
 import type { Pod } from '../../../common/kinds.ts';
 import { withPatience, withTimeout } from '../common/deadlines.ts';
 import { type EventText, podSubject } from '../common/events.ts';
+import { LABEL } from '../common/labels.ts';
 import { type AnyContainer, hashOf, podLabel, targetOf } from '../common/pod-spec.ts';
 import { fieldsOf } from '../common/settings.ts';
 import type { PodServices } from '../deps.ts';
 import { imageFor } from '../images/image-for.ts';
 import { imageIdOf, type UsableImage } from '../images/images.ts';
-import type { ContainerRequest, RuntimeMount, SeLinuxLabels } from '../ports.ts';
+import type { ContainerRequest, ImageAccounts, RuntimeMount, SeLinuxLabels } from '../ports.ts';
 import { etcMounts } from '../sandbox/etc-writer.ts';
 import { runtimeHandlerOf } from '../sandbox/sandbox-request.ts';
+import { isStrict, needsAccounts } from '../security/image-groups.ts';
 import { seccompOf, seccompText } from '../security/profiles.ts';
-import { verifyGroupsPolicy, verifyRunAsNonRoot } from '../security/security-context.ts';
+import { userOf, verifyRunAsNonRoot } from '../security/security-context.ts';
 import { fileLabels, optionsOf } from '../security/selinux.ts';
 import type { StartOutcome } from '../state/containers.ts';
 import { asksRecursion, mountsOf } from '../volumes/mounts.ts';
@@ -22,6 +24,13 @@ import { buildEnv } from './env.ts';
 import { readEnvFiles } from './env-files.ts';
 import { exitOf, terminationMount } from './exits.ts';
 import { runHook } from './hooks.ts';
+import {
+  capabilityGaps,
+  hugePageGaps,
+  imageGroupsGap,
+  needsFileCapabilities,
+  recursionGaps,
+} from './runtime-gaps.ts';
 
 export type StartRequest = {
   readonly pod: Pod;
@@ -120,8 +129,7 @@ async function prepare(
   if (target !== undefined && targetId === undefined) {
     return refuse(`unable to find target container ${target}`);
   }
-  const refusal =
-    verifyRunAsNonRoot(pod, spec, image.user) ?? verifyGroupsPolicy(pod, spec, image.user);
+  const refusal = verifyRunAsNonRoot(pod, spec, image.user);
   if (refusal !== undefined) return refuse(refusal);
   const fields = fieldsOf(settings, pod, podIPs);
   const fromFiles = await readEnvFiles(spec, (name) => {
@@ -134,9 +142,9 @@ async function prepare(
   // An ephemeral container may be the first to use a volume.
   if (!volumes.hasAllOf(pod, spec)) await volumes.setUp(fields, signal);
   const runtime = runtimeHandlerOf(pod, services.runtimeClasses);
-  const info = spec.volumeMounts?.some(asksRecursion)
-    ? await withPatience('inspect', { clock, signal }, (inner) => services.runtime.info(inner))
-    : undefined;
+  const readInfo = () =>
+    withPatience('inspect', { clock, signal }, (inner) => services.runtime.info(inner));
+  const info = spec.volumeMounts?.some(asksRecursion) ? await readInfo() : undefined;
   const canRecurse = info?.recursiveReadOnly.includes(runtime ?? '') ?? false;
   const mounted = await withTimeout('volumes', { clock, signal }, (inner) =>
     mountsOf(volumes, pod, spec, { env: built.env, canRecurse, signal: inner }),
@@ -149,6 +157,7 @@ async function prepare(
   if (sandboxLabels?.process === '' && optionsOf(pod, spec)) recordEvent(SELINUX_UNUSED);
   const seccomp = await seccompText(seccompOf(pod, spec), settings.seccompRoot);
   const volumeGroups = volumes.groupsOf(pod.metadata.uid ?? '');
+  const accounts = await accountsFor(services, request, how);
   const parentGroup = await withTimeout('groups', { clock, signal }, () => groups.ensure(pod));
   const body = containerRequest(pod, spec, {
     settings,
@@ -158,12 +167,44 @@ async function prepare(
     round: request.round,
     env: built.env,
     mounts,
-    security: { imageUser: image.user, volumeGroups, seccomp, sandboxLabels },
+    security: { imageUser: image.user, volumeGroups, accounts, seccomp, sandboxLabels },
     ...(targetId === undefined ? {} : { targetId }),
     ...(runtime === undefined ? {} : { runtime }),
   });
+  const { security = {} } = body;
+  const gaps = [...hugePageGaps(pod, spec), ...(canRecurse ? [] : recursionGaps(spec))];
+  if (needsFileCapabilities(security, image.user)) {
+    gaps.push(...capabilityGaps(security, info ?? (await readInfo())));
+  }
+  for (const gap of gaps) recordEvent(gap);
   const own = { ...body, image: image.reference, devices: mounted.devices };
   return services.devices.addTo(own, request, signal);
+}
+
+/**
+ * The image's accounts, if supplementalGroupsPolicy needs them. If they cannot be read, a container
+ * under Merge starts with fewer groups, and one under Strict does not start.
+ */
+async function accountsFor(
+  { runtime, clock, settings }: PodServices,
+  { pod, spec }: StartRequest,
+  how: {
+    readonly image: UsableImage;
+    readonly recordEvent: RecordEvent;
+    readonly signal: AbortSignal;
+  },
+): Promise<ImageAccounts | undefined> {
+  const { image, recordEvent, signal } = how;
+  if (!needsAccounts(pod, userOf(pod, spec, image.user) ?? image.user)) return undefined;
+  try {
+    return await withTimeout('create', { clock, signal }, (inner) =>
+      runtime.imageAccounts(image.id, { [LABEL.node]: settings.nodeName }, inner),
+    );
+  } catch (error) {
+    if (isStrict(pod) || hasCode(error, 'aborted')) throw error;
+    recordEvent(imageGroupsGap(messageOf(error)));
+    return undefined;
+  }
 }
 
 /**
@@ -228,6 +269,10 @@ async function run(
   const startedAtMs = clock.nowMs();
   recordEvent({ type: 'Normal', reason: 'Started', message: `Started container ${spec.name}` });
   const hasRecursiveMounts = body.mounts?.some(({ recursive }) => recursive) ?? false;
+  // The container runs, whatever becomes of this call.
+  const user = await withTimeout('inspect', call, (inner) => runtime.processUser(id, inner)).catch(
+    () => undefined,
+  );
   const running = {
     kind: 'running',
     id,
@@ -235,6 +280,7 @@ async function run(
     imageId,
     hash: hashOf(spec),
     hasRecursiveMounts,
+    user,
   } as const;
   const hook = spec.lifecycle?.postStart;
   if (hook === undefined) return running;

@@ -61,7 +61,12 @@ export async function inspectPod(
     const startedAtMs = Date.parse(status?.state?.running?.startedAt ?? '') || latest.startedAtMs;
     const last = previous && (await readExit(previous));
     const exit = latest.state === 'running' ? undefined : await readExit(latest);
-    const run = { id, startedAtMs, restartCount, imageId, hash, hasRecursiveMounts };
+    const readUser = () =>
+      withTimeout('inspect', { clock: services.clock, signal }, (inner) =>
+        services.runtime.processUser(id, inner),
+      );
+    const user = status?.user?.linux ?? (exit ? undefined : await readUser());
+    const run = { id, startedAtMs, restartCount, imageId, hash, hasRecursiveMounts, user };
     const round = Number(latest.labels[LABEL.round] ?? 0);
     containers.push({ ...run, name, limits, last, exit, round });
   }

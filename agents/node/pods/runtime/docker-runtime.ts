@@ -14,6 +14,7 @@ import { dockerAt } from '../../../../src/lib/docker-client.ts';
 import { exists } from '../../../../src/lib/missing-files.ts';
 import { http } from '../../../../src/lib/node-http.ts';
 import { entropyRandom, type Random } from '../../../../src/lib/random.ts';
+import type { LinuxContainerUser } from '../../../common/kinds.ts';
 import { Hierarchies } from '../cgroups/hierarchies.ts';
 import { digestOfTag } from '../images/names.ts';
 import type {
@@ -24,6 +25,7 @@ import type {
   ContainerRuntime,
   ContainerSummary,
   ExecResult,
+  ImageAccounts,
   ImageInfo,
   ImageSummary,
   PullOutcome,
@@ -39,8 +41,10 @@ import { attachSession, execSession, execToEnd } from './docker-exec.ts';
 import { inspectionOf, stateOf } from './docker-inspection.ts';
 import { pullImage } from './docker-pull.ts';
 import { createBody, type LogRotation, limitsConfig, stopTimeout } from './docker-request.ts';
+import { ImageAccountsReader } from './image-accounts.ts';
 import { dockerLogs } from './log-reader.ts';
 import { openFilesLimit } from './open-files.ts';
+import { processUser } from './process-user.ts';
 import { recursiveReadOnlyRuntimes } from './recursive-read-only.ts';
 import { busyboxTar } from './sandbox-image.ts';
 
@@ -88,6 +92,7 @@ class DockerRuntime implements ContainerRuntime {
   readonly #docker: Docker;
   readonly #containerd = new ContainerdStore();
   readonly #cgroups = new Hierarchies();
+  readonly #accounts: ImageAccountsReader;
   readonly #clock: Clock;
   readonly #random: Random;
   readonly #registryAnswerMs: number;
@@ -103,6 +108,7 @@ class DockerRuntime implements ContainerRuntime {
     this.#random = options.random ?? entropyRandom();
     this.#registryAnswerMs = registryAnswerMs;
     this.#logRotation = options.logRotation ?? LOG_ROTATION;
+    this.#accounts = new ImageAccountsReader(this.#docker, this);
   }
 
   async info(signal: AbortSignal): Promise<RuntimeInfo> {
@@ -223,6 +229,21 @@ class DockerRuntime implements ContainerRuntime {
     if (!(await exists(SELINUX_MODE))) return undefined;
     const info = await this.#inspect(id, signal);
     return info && { process: info.ProcessLabel, mount: info.MountLabel };
+  }
+
+  async processUser(id: string, signal: AbortSignal): Promise<LinuxContainerUser | undefined> {
+    const info = await this.#inspect(id, signal);
+    return info && processUser(info.Id, info.State.Pid);
+  }
+
+  imageAccounts(
+    image: string,
+    labels: Readonly<Record<string, string>>,
+    signal: AbortSignal,
+  ): Promise<ImageAccounts> {
+    return this.#call("reading the image's users", signal, () =>
+      this.#accounts.read(image, labels, signal),
+    );
   }
 
   async resize(id: string, limits: ContainerLimits, signal: AbortSignal): Promise<void> {

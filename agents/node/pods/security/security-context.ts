@@ -3,7 +3,8 @@
 import { INT32_MAX } from '../../../../src/resources/common/values-validation.ts';
 import type { Pod } from '../../../common/kinds.ts';
 import { type AnyContainer, containersOf, podLabel } from '../common/pod-spec.ts';
-import type { RuntimeSecurity, SeLinuxLabels } from '../ports.ts';
+import type { ImageAccounts, RuntimeSecurity, SeLinuxLabels } from '../ports.ts';
+import { withImageGroups } from './image-groups.ts';
 import { appArmorOf, needsAppArmor, type Profile } from './profiles.ts';
 import { containerSeLinux } from './selinux.ts';
 import { sysctlProblem } from './sysctls.ts';
@@ -25,6 +26,8 @@ export type SecurityFacts = {
   readonly imageUser: string;
   /** Supplemental GIDs from the pod's volumes. Default none. */
   readonly volumeGroups?: readonly number[];
+  /** Given only where `needsAccounts` holds. */
+  readonly accounts?: ImageAccounts | undefined;
   /** See `seccompText`. */
   readonly seccomp?: string | undefined;
   /** Default none: the machine has no SELinux. */
@@ -36,16 +39,19 @@ export type SecurityFacts = {
  * namespace, and here root in a container is root on the node.
  */
 export function securityOf(pod: Pod, spec: AnyContainer, facts: SecurityFacts): RuntimeSecurity {
-  const { imageUser, volumeGroups = [], seccomp } = facts;
+  const { imageUser, volumeGroups = [], seccomp, accounts } = facts;
   const own = spec.securityContext ?? {};
-  const user = userOf(pod, spec, imageUser);
-  const groups = groupsOf(pod, volumeGroups);
+  const asked = userOf(pod, spec, imageUser);
+  const ofImage = accounts && withImageGroups(pod, asked ?? imageUser, accounts);
+  const user = ofImage?.user ?? asked;
+  const groups = [...new Set([...groupsOf(pod, volumeGroups), ...(ofImage?.groups ?? [])])];
+  const capAdd = addedCapabilities(own);
   const appArmor = appArmorOf(pod, spec);
   const seLinux = containerSeLinux(pod, spec, facts.sandboxLabels);
   return {
     ...(user === undefined ? {} : { user }),
     ...(groups.length > 0 ? { groups } : {}),
-    ...(own.capabilities?.add ? { capAdd: own.capabilities.add } : {}),
+    ...(capAdd ? { capAdd } : {}),
     ...(own.capabilities?.drop ? { capDrop: own.capabilities.drop } : {}),
     ...(own.privileged ? { privileged: true } : {}),
     ...(own.readOnlyRootFilesystem ? { readOnlyRoot: true } : {}),
@@ -78,21 +84,6 @@ export function verifyRunAsNonRoot(
     return `container has runAsNonRoot and image has an invalid user (${user}), above ${INT32_MAX} ${where}`;
   }
   return `container has runAsNonRoot and image has non-numeric user (${user}), cannot verify user is non-root ${where}`;
-}
-
-/**
- * Verifies supplementalGroupsPolicy Strict; returns an error message, or undefined. Docker adds the
- * image's groups unless the user is given with a group.
- */
-export function verifyGroupsPolicy(
-  pod: Pod,
-  spec: AnyContainer,
-  imageUser: string,
-): string | undefined {
-  if (pod.spec.securityContext?.supplementalGroupsPolicy !== 'Strict') return undefined;
-  const user = userOf(pod, spec, imageUser) ?? imageUser;
-  if (user.includes(':')) return undefined;
-  return 'supplementalGroupsPolicy Strict needs runAsGroup on this node: else groups of the image would be added';
 }
 
 /**
@@ -147,7 +138,15 @@ export function sysctlsOf(pod: Pod): Record<string, string> {
   return Object.fromEntries(list.map(({ name, value }) => [name.replaceAll('/', '.'), value]));
 }
 
-function userOf(pod: Pod, spec: AnyContainer, imageUser: string): string | undefined {
+/** A capability that is both added and dropped is dropped, as in containerd. Docker adds it. */
+function addedCapabilities({ capabilities }: SecurityContext): string[] | undefined {
+  const plain = (name: string) => name.toUpperCase().replace(/^CAP_/, '');
+  const dropped = new Set(capabilities?.drop?.map(plain));
+  return capabilities?.add?.filter((name) => !dropped.has(plain(name)));
+}
+
+/** The user as `name` or `name:group`; undefined if the image's user applies. */
+export function userOf(pod: Pod, spec: AnyContainer, imageUser: string): string | undefined {
   const user = effective(pod, spec, 'runAsUser');
   const group = effective(pod, spec, 'runAsGroup');
   if (user === undefined && group === undefined) return undefined;

@@ -1,6 +1,6 @@
 /** The states, actions and messages of a pod's containers. The rules are in `containers/`. */
 
-import type { PodSpec } from '../../../common/kinds.ts';
+import type { LinuxContainerUser, PodSpec } from '../../../common/kinds.ts';
 import type { ContainerRole } from '../common/pod-spec.ts';
 import type { ContainerLimits } from '../ports.ts';
 
@@ -97,6 +97,8 @@ export type ContainerRecord = {
    * that. Default false.
    */
   readonly hasRecursiveMounts?: boolean;
+  /** The user that the latest run was started as; undefined if unknown. */
+  readonly user?: LinuxContainerUser | undefined;
   readonly backoff?: RestartBackoff;
   /** The image of an image volume, if the last start failed because that image was unavailable. */
   readonly volumeImage?: string | undefined;
@@ -158,6 +160,7 @@ export type StartOutcome =
       readonly hash: string;
       /** Default false. */
       readonly hasRecursiveMounts?: boolean;
+      readonly user?: LinuxContainerUser | undefined;
       /** Set if the postStart hook failed: the container must be stopped. */
       readonly hookFailure?: string;
     }

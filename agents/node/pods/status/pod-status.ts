@@ -161,7 +161,7 @@ function containerStatus(
   container: ContainerRecord,
   spec: AnyContainer,
 ): ContainerStatus {
-  const { phase, last, role, imageId } = container;
+  const { phase, last, role, imageId, user } = container;
   const current = phase.kind === 'running' || phase.kind === 'stopping' ? phase.id : undefined;
   const id = current ?? (phase.kind === 'exited' ? phase.exit : last)?.containerId;
   const initSucceeded = role === 'init' && phase.kind === 'exited' && phase.exit.exitCode === 0;
@@ -178,6 +178,7 @@ function containerStatus(
     restartCount: container.restartCount,
     started,
     ...(id ? resourcesOf(record, container, spec) : {}),
+    ...(user && { user: { linux: user } }),
     ...(mounts.length > 0 ? { volumeMounts: mounts } : {}),
   };
 }

@@ -11,7 +11,6 @@ import type {
   Container,
   EnvVar,
   LocalObjectReference,
-  PodSpec,
   PodTemplateSpec,
 } from '../../generated/kinds.ts';
 import { volumeWarnings } from '../volumes/warnings.ts';
@@ -52,7 +51,6 @@ export function podWarnings(pod: Partial<PodTemplateSpec> | undefined, at = ''):
     ...volumeWarnings(spec.volumes ?? [], `${field}.volumes`),
     ...secretWarnings(spec.imagePullSecrets ?? [], `${field}.imagePullSecrets`),
     ...(spec.hostUsers === false ? [`${field}.hostUsers: ${NO_USERS}`] : []),
-    ...groupWarnings(spec, `${field}.securityContext.supplementalGroupsPolicy`),
     ...(grace < 0 ? [`${field}.terminationGracePeriodSeconds: ${why}`] : []),
     ...(['initContainers', 'containers'] as const).flatMap((name) =>
       (spec[name] ?? []).flatMap((container, index) =>
@@ -60,19 +58,6 @@ export function podWarnings(pod: Partial<PodTemplateSpec> | undefined, at = ''):
       ),
     ),
     ...portWarnings(spec, field),
-  ];
-}
-
-/**
- * Warns that `supplementalGroupsPolicy: Merge` has no effect together with `runAsGroup`. Docker
- * looks up a user's groups in the image only if no group is specified.
- */
-function groupWarnings(spec: PodSpec, field: string): string[] {
-  if (spec.securityContext?.supplementalGroupsPolicy !== 'Merge') return [];
-  const all = [spec, ...(spec.initContainers ?? []), ...(spec.containers ?? [])];
-  if (all.every(({ securityContext }) => securityContext?.runAsGroup === undefined)) return [];
-  return [
-    `${field}: with runAsGroup, Merge adds no groups from the image's /etc/group; list them in supplementalGroups`,
   ];
 }
 

@@ -238,6 +238,14 @@ export class MemoryRuntime implements ContainerRuntime {
     };
   }
 
+  /** These containers have no processes. */
+  async processUser(): Promise<undefined> {}
+
+  /** These images have no files. */
+  async imageAccounts(): Promise<{ passwd: string; group: string }> {
+    return { passwd: '', group: '' };
+  }
+
   /** As Docker: the level that was asked for, or one of its own. */
   async seLinuxLabels(id: string): Promise<SeLinuxLabels | undefined> {
     if (this.seLinux === 'absent') return undefined;

@@ -2,12 +2,14 @@
 
 import { mkdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import { buffer } from 'node:stream/consumers';
 import t from 'tap';
+import { pack } from 'tar-stream';
 import type { Container, Pod } from '../../../../../agents/common/kinds.ts';
 import { createDockerRuntime } from '../../../../../agents/node/pods/runtime/docker-runtime.ts';
 import { systemMounter } from '../../../../../agents/node/pods/volumes/mounter.ts';
 import { startDockerd } from '../../../../support/dockerd.ts';
-import { TestNode } from '../support/cluster.ts';
+import { isReady, NODE, TestNode } from '../support/cluster.ts';
 import { logsOf, shell } from '../support/streams.ts';
 
 t.setTimeout(180_000);
@@ -15,6 +17,7 @@ t.setTimeout(180_000);
 const dockerd = await startDockerd();
 t.teardown(() => dockerd.stop());
 await dockerd.importBusybox('busybox:1');
+await addImageWithAccounts();
 const node = await TestNode.start({
   runtime: createDockerRuntime({ socketPath: dockerd.socketPath }),
   mounter: systemMounter,
@@ -27,6 +30,19 @@ const NO_MKDIR = {
   syscalls: [{ names: ['mkdir', 'mkdirat'], action: 'SCMP_ACT_ERRNO' }],
 };
 await writeFile(join(node.root, 'seccomp/no-mkdir.json'), JSON.stringify(NO_MKDIR));
+
+/** `accounts:1`: user 1000 has the primary group 1000, and is in 50000. /etc/group is a symlink. */
+async function addImageWithAccounts(): Promise<void> {
+  const files = pack();
+  files.entry({ name: 'etc/passwd' }, 'root:x:0:0::/:/bin/sh\napp:x:1000:1000::/:/bin/sh\n');
+  files.entry({ name: 'groups' }, 'app:x:1000:\nmore:x:50000:other,app\nless:x:7:apple\n');
+  files.entry({ name: 'etc/group', type: 'symlink', linkname: '../groups' });
+  files.finalize();
+  const base = await dockerd.docker.createContainer({ Image: 'busybox:1', Cmd: ['true'] });
+  await base.putArchive(await buffer(files), { path: '/' });
+  await base.commit({ repo: 'accounts', tag: '1' });
+  await base.remove();
+}
 
 const spec = (
   script: string,
@@ -62,6 +78,11 @@ const CASES: [name: string, spec: ReturnType<typeof spec>, prints: string][] = [
     spec(status('CapEff'), { capabilities: { drop: ['ALL'], add: ['SYS_TIME'] } }),
     '0000000002000000\n',
   ],
+  [
+    'added-and-dropped',
+    spec(status('CapEff'), { capabilities: { drop: ['ALL', 'KILL'], add: ['ALL', 'KILL'] } }),
+    '0000000000000000\n',
+  ],
   ['labelled', spec('echo ran', { seLinuxOptions: { level: 's0:c1,c2' } }), 'ran\n'],
   [
     'groups',
@@ -83,6 +104,42 @@ t.test('security', async (t) => {
       t.equal(await logsOf(node, name), prints);
     });
   }
+
+  const POLICIES: [name: string, context: object, gid: number, groups: number[]][] = [
+    ['merge', {}, 1000, [1000, 50000, 60000]],
+    ['merge-group', { runAsGroup: 9 }, 9, [9, 50000, 60000]],
+    ['strict', { supplementalGroupsPolicy: 'Strict' }, 1000, [1000, 60000]],
+    ['strict-group', { supplementalGroupsPolicy: 'Strict', runAsGroup: 9 }, 9, [9, 60000]],
+  ];
+  for (const [name, context, gid, supplementalGroups] of POLICIES) {
+    t.test(`security: the groups of ${name} are applied and reported`, async (t) => {
+      const securityContext = { runAsUser: 1000, supplementalGroups: [60000], ...context };
+      const containers = [{ ...shell('sleep 600'), image: 'accounts:1' }];
+      await node.run(name, spec('', {}, { securityContext, containers }));
+      const { user } =
+        (await node.podUntil(name, 'is ready', isReady))?.status?.containerStatuses?.[0] ?? {};
+      t.same(user, { linux: { uid: 1000, gid, supplementalGroups } });
+    });
+  }
+
+  t.test('security: the API keeps the zero values of root and the default handler', async (t) => {
+    await node.run('as-root', spec('sleep 600', {}));
+    const { status } = (await node.podUntil('as-root', 'is ready', isReady)) ?? {};
+    t.has(status?.containerStatuses?.[0]?.user, { linux: { uid: 0, gid: 0 } });
+    t.ok(status?.conditions?.every(({ observedGeneration }) => observedGeneration === 1));
+    const { runtimeHandlers } = (await node.client.get('Node', { name: NODE }))?.status ?? {};
+    t.has(runtimeHandlers?.[0], { name: '', features: { userNamespaces: false } });
+  });
+
+  t.test('security: added capabilities that Docker drops are named in an event', async (t) => {
+    const capabilities = { add: ['NET_ADMIN'] };
+    const context = { runAsUser: 65534, allowPrivilegeEscalation: false, capabilities };
+    await node.run('hardened', spec('true', context));
+    await node.eventUntil('hardened', 'Started', 60_000);
+    const reasons = (await node.events('hardened')).map(({ reason }) => reason);
+    const { Version } = await dockerd.docker.version();
+    t.equal(reasons.includes('CapabilitiesDropped'), Version.startsWith('20.'));
+  });
 
   t.test('security: a missing Localhost profile is reported', async (t) => {
     await node.run('no-profile', spec('true', profile('Localhost', 'none.json')));

@@ -14,7 +14,6 @@ import {
 import {
   checkPodSupported,
   securityOf,
-  verifyGroupsPolicy,
   verifyHostUsers,
   verifyRunAsNonRoot,
 } from '../../../../../agents/node/pods/security/security-context.ts';
@@ -37,14 +36,6 @@ t.test('security: groups combine supplementalGroups, fsGroup and volume GIDs', a
   const of = pod({ securityContext: { fsGroup: 7, supplementalGroups: [7, 8] } });
   const { groups } = securityOf(of, main(), { ...image, volumeGroups: [8, 9] });
   t.strictSame(groups, ['7', '8', '9']);
-});
-
-t.test('security: supplementalGroupsPolicy Strict needs a group', async (t) => {
-  const strict = (runAsGroup?: number): Pod =>
-    pod({ securityContext: { supplementalGroupsPolicy: 'Strict', runAsUser: 1, runAsGroup } });
-  t.match(verifyGroupsPolicy(strict(), main(), ''), /needs runAsGroup/);
-  t.equal(verifyGroupsPolicy(strict(2), main(), ''), undefined);
-  t.equal(verifyGroupsPolicy(pod(), main(), ''), undefined);
 });
 
 t.test('security: profile fields override the deprecated annotations', async (t) => {
