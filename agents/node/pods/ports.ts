@@ -66,6 +66,11 @@ export type RuntimeSecurity = {
   readonly capAdd?: readonly string[];
   readonly capDrop?: readonly string[];
   readonly privileged?: boolean;
+  /**
+   * Capabilities to leave out of `privileged` and of the added capability ALL, because the runtime
+   * lacks them and would ask the kernel for them anyway. Default none.
+   */
+  readonly withheld?: readonly string[];
   readonly readOnlyRoot?: boolean;
   readonly noNewPrivileges?: boolean;
   /** A seccomp profile's JSON, or `unconfined`; the runtime's default when absent. */
@@ -252,6 +257,8 @@ export interface ContainerRuntime {
    * machine without SELinux.
    */
   seLinuxLabels(id: string, signal: AbortSignal): Promise<SeLinuxLabels | undefined>;
+  /** The capabilities, without `CAP_`, that the runtime cannot give to a sandbox's containers. */
+  withheldCapabilities(sandboxId: string, signal: AbortSignal): Promise<readonly string[]>;
   /** The user that a container was started as; undefined unless it is running. */
   processUser(id: string, signal: AbortSignal): Promise<LinuxContainerUser | undefined>;
   /** Reads a local image, given by its id. `labels` go on a container that exists meanwhile. */

@@ -10,7 +10,14 @@ import { fieldsOf } from '../common/settings.ts';
 import type { PodServices } from '../deps.ts';
 import { imageFor } from '../images/image-for.ts';
 import { imageIdOf, type UsableImage } from '../images/images.ts';
-import type { ContainerRequest, ImageAccounts, RuntimeMount, SeLinuxLabels } from '../ports.ts';
+import type {
+  ContainerRequest,
+  ImageAccounts,
+  RuntimeInfo,
+  RuntimeMount,
+  RuntimeSecurity,
+  SeLinuxLabels,
+} from '../ports.ts';
 import { etcMounts } from '../sandbox/etc-writer.ts';
 import { runtimeHandlerOf } from '../sandbox/sandbox-request.ts';
 import { isStrict, needsAccounts } from '../security/image-groups.ts';
@@ -30,6 +37,7 @@ import {
   imageGroupsGap,
   needsFileCapabilities,
   recursionGaps,
+  withoutWithheld,
 } from './runtime-gaps.ts';
 
 export type StartRequest = {
@@ -142,9 +150,9 @@ async function prepare(
   // An ephemeral container may be the first to use a volume.
   if (!volumes.hasAllOf(pod, spec)) await volumes.setUp(fields, signal);
   const runtime = runtimeHandlerOf(pod, services.runtimeClasses);
-  const readInfo = () =>
-    withPatience('inspect', { clock, signal }, (inner) => services.runtime.info(inner));
-  const info = spec.volumeMounts?.some(asksRecursion) ? await readInfo() : undefined;
+  const info = spec.volumeMounts?.some(asksRecursion)
+    ? await readInfo(services, signal)
+    : undefined;
   const canRecurse = info?.recursiveReadOnly.includes(runtime ?? '') ?? false;
   const mounted = await withTimeout('volumes', { clock, signal }, (inner) =>
     mountsOf(volumes, pod, spec, { env: built.env, canRecurse, signal: inner }),
@@ -171,14 +179,41 @@ async function prepare(
     ...(targetId === undefined ? {} : { targetId }),
     ...(runtime === undefined ? {} : { runtime }),
   });
-  const { security = {} } = body;
   const gaps = [...hugePageGaps(pod, spec), ...(canRecurse ? [] : recursionGaps(spec))];
-  if (needsFileCapabilities(security, image.user)) {
-    gaps.push(...capabilityGaps(security, info ?? (await readInfo())));
-  }
   for (const gap of gaps) recordEvent(gap);
-  const own = { ...body, image: image.reference, devices: mounted.devices };
+  const security = await fitCapabilities(services, request, { ...how, asked: body.security ?? {} });
+  const own = { ...body, security, image: image.reference, devices: mounted.devices };
   return services.devices.addTo(own, request, signal);
+}
+
+function readInfo({ runtime, clock }: PodServices, signal: AbortSignal): Promise<RuntimeInfo> {
+  return withPatience('inspect', { clock, signal }, (inner) => runtime.info(inner));
+}
+
+/** Returns the settings that the runtime can start, and warns of capabilities that it cannot give. */
+async function fitCapabilities(
+  services: PodServices,
+  { sandboxId }: StartRequest,
+  how: {
+    readonly asked: RuntimeSecurity;
+    readonly image: UsableImage;
+    readonly recordEvent: RecordEvent;
+    readonly signal: AbortSignal;
+  },
+): Promise<RuntimeSecurity> {
+  const { runtime, clock } = services;
+  const { asked, image, recordEvent, signal } = how;
+  if (!asked.privileged && !asked.capAdd?.length) return asked;
+  if (needsFileCapabilities(asked, image.user)) {
+    for (const gap of capabilityGaps(asked, await readInfo(services, signal))) recordEvent(gap);
+  }
+  const withheld = await withTimeout('inspect', { clock, signal }, (inner) =>
+    runtime.withheldCapabilities(sandboxId, inner),
+  );
+  if (withheld.length === 0) return asked;
+  const { security, gaps } = withoutWithheld(asked, withheld, await readInfo(services, signal));
+  for (const gap of gaps) recordEvent(gap);
+  return security;
 }
 
 /**

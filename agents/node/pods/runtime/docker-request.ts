@@ -29,6 +29,8 @@ export type CreateSettings = {
   readonly cgroupVersion: 1 | 2;
   /** Default: the daemon's. */
   readonly openFiles?: Docker.Ulimit | undefined;
+  /** The paths of the node's devices, if `imitatesPrivileged` holds. Default none. */
+  readonly hostDevices?: readonly string[];
 };
 
 /** The options of a bind mount, of which dockerode's types know only the first. */
@@ -95,6 +97,7 @@ function hostConfig(request: ContainerRequest, settings: CreateSettings): HostCo
   const { fileMib, files } = settings.logRotation;
   const { resources = {}, security = {}, sysctls, sandboxId } = request;
   const { parentGroup, oomScoreAdj } = resources;
+  const devices = devicesOf(request, settings);
   return {
     NetworkMode: namespaceMode(request.network, sandboxId, 'none'),
     IpcMode:
@@ -111,7 +114,7 @@ function hostConfig(request: ContainerRequest, settings: CreateSettings): HostCo
     RestartPolicy: { Name: 'no' },
     ...(request.runtime ? { Runtime: request.runtime } : {}),
     ...(request.mounts ? { Mounts: request.mounts.map(bindMount) } : {}),
-    ...(request.devices?.length ? { Devices: request.devices.map(deviceMapping) } : {}),
+    ...(devices.length > 0 ? { Devices: devices.map(deviceMapping) } : {}),
     ...(request.cdiDevices?.length
       ? { DeviceRequests: [{ Driver: 'cdi', DeviceIDs: [...request.cdiDevices] }] }
       : {}),
@@ -121,7 +124,7 @@ function hostConfig(request: ContainerRequest, settings: CreateSettings): HostCo
     ...(settings.openFiles && { Ulimits: [settings.openFiles] }),
     ...(parentGroup === undefined ? {} : { CgroupParent: parentGroup }),
     ...(oomScoreAdj === undefined ? {} : { OomScoreAdj: oomScoreAdj }),
-    ...securityConfig(security),
+    ...(imitatesPrivileged(security) ? privilegedParts(security) : securityConfig(security)),
   };
 }
 
@@ -136,8 +139,42 @@ export function limitsConfig(limits: Partial<ContainerLimits>): Docker.HostConfi
   };
 }
 
+/** True if Docker's privileged mode cannot be used, since it ignores dropped capabilities. */
+export function imitatesPrivileged({ privileged, withheld = [] }: RuntimeSecurity = {}): boolean {
+  return privileged === true && withheld.length > 0;
+}
+
+/** All parts of the privileged mode that have a setting of their own. A writable /sys has none. */
+function privilegedParts(security: RuntimeSecurity): Docker.HostConfig {
+  return {
+    ...securityConfig({
+      ...security,
+      privileged: false,
+      capAdd: ['ALL'],
+      capDrop: [],
+      seccomp: 'unconfined',
+      appArmor: 'unconfined',
+      seLinux: ['disable'],
+    }),
+    MaskedPaths: [],
+    ReadonlyPaths: [],
+    DeviceCgroupRules: ['a *:* rwm'],
+  };
+}
+
+function devicesOf(
+  { devices = [] }: ContainerRequest,
+  { hostDevices = [] }: CreateSettings,
+): RuntimeDevice[] {
+  const ofHost = hostDevices
+    .filter((path) => !devices.some(({ containerPath }) => containerPath === path))
+    .map((path) => ({ hostPath: path, containerPath: path, permissions: 'rwm' }) as const);
+  return [...ofHost, ...devices];
+}
+
 function securityConfig(security: RuntimeSecurity): Docker.HostConfig {
-  const { groups, capAdd, capDrop, privileged, readOnlyRoot } = security;
+  const { groups, capAdd, withheld = [], privileged, readOnlyRoot } = security;
+  const capDrop = [...(security.capDrop ?? []), ...withheld];
   const options = [
     // Never `=false`, which would undo the hardening of a daemon that has it on.
     ...(security.noNewPrivileges ? ['no-new-privileges'] : []),
@@ -148,7 +185,7 @@ function securityConfig(security: RuntimeSecurity): Docker.HostConfig {
   return {
     ...(groups && groups.length > 0 ? { GroupAdd: [...groups] } : {}),
     ...(capAdd && capAdd.length > 0 ? { CapAdd: [...capAdd] } : {}),
-    ...(capDrop && capDrop.length > 0 ? { CapDrop: [...capDrop] } : {}),
+    ...(capDrop.length > 0 ? { CapDrop: capDrop } : {}),
     ...(privileged ? { Privileged: true } : {}),
     ...(readOnlyRoot ? { ReadonlyRootfs: true } : {}),
     ...(options.length > 0 ? { SecurityOpt: options } : {}),

@@ -34,13 +34,21 @@ import type {
   RuntimeInfo,
   SeLinuxLabels,
 } from '../ports.ts';
+import { withheldCapabilities } from './capabilities.ts';
 import { ContainerdStore, dockerInfo, usesContainerdStore } from './containerd-store.ts';
 import { dockerMessage, runtimeError, statusCodeOf } from './docker-errors.ts';
 import { watchEvents } from './docker-events.ts';
 import { attachSession, execSession, execToEnd } from './docker-exec.ts';
 import { inspectionOf, stateOf } from './docker-inspection.ts';
 import { pullImage } from './docker-pull.ts';
-import { createBody, type LogRotation, limitsConfig, stopTimeout } from './docker-request.ts';
+import {
+  createBody,
+  imitatesPrivileged,
+  type LogRotation,
+  limitsConfig,
+  stopTimeout,
+} from './docker-request.ts';
+import { hostDevices } from './host-devices.ts';
 import { ImageAccountsReader } from './image-accounts.ts';
 import { dockerLogs } from './log-reader.ts';
 import { openFilesLimit } from './open-files.ts';
@@ -197,7 +205,12 @@ class DockerRuntime implements ContainerRuntime {
     const cgroupVersion = await this.#cgroups.version();
     const sandbox = request.sandboxId ? await this.#inspect(request.sandboxId, signal) : undefined;
     const openFiles = sandbox && (await openFilesLimit(sandbox));
-    const body = createBody(request, { logRotation: this.#logRotation, cgroupVersion, openFiles });
+    const body = createBody(request, {
+      logRotation: this.#logRotation,
+      cgroupVersion,
+      openFiles,
+      hostDevices: imitatesPrivileged(request.security) ? await hostDevices() : [],
+    });
     const create = () =>
       this.#docker.createContainer({ ...body, name: request.name, abortSignal: signal });
     try {
@@ -229,6 +242,11 @@ class DockerRuntime implements ContainerRuntime {
     if (!(await exists(SELINUX_MODE))) return undefined;
     const info = await this.#inspect(id, signal);
     return info && { process: info.ProcessLabel, mount: info.MountLabel };
+  }
+
+  async withheldCapabilities(sandboxId: string, signal: AbortSignal): Promise<readonly string[]> {
+    const sandbox = await this.#inspect(sandboxId, signal);
+    return sandbox ? withheldCapabilities(sandbox.State.Pid) : [];
   }
 
   async processUser(id: string, signal: AbortSignal): Promise<LinuxContainerUser | undefined> {

@@ -140,9 +140,13 @@ export function sysctlsOf(pod: Pod): Record<string, string> {
 
 /** A capability that is both added and dropped is dropped, as in containerd. Docker adds it. */
 function addedCapabilities({ capabilities }: SecurityContext): string[] | undefined {
-  const plain = (name: string) => name.toUpperCase().replace(/^CAP_/, '');
-  const dropped = new Set(capabilities?.drop?.map(plain));
-  return capabilities?.add?.filter((name) => !dropped.has(plain(name)));
+  const dropped = new Set(capabilities?.drop?.map(plainCapability));
+  return capabilities?.add?.filter((name) => !dropped.has(plainCapability(name)));
+}
+
+/** A capability's name in upper case and without `CAP_`. */
+export function plainCapability(name: string): string {
+  return name.toUpperCase().replace(/^CAP_/, '');
 }
 
 /** The user as `name` or `name:group`; undefined if the image's user applies. */

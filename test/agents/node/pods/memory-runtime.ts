@@ -238,6 +238,10 @@ export class MemoryRuntime implements ContainerRuntime {
     };
   }
 
+  async withheldCapabilities(): Promise<readonly string[]> {
+    return [];
+  }
+
   /** These containers have no processes. */
   async processUser(): Promise<undefined> {}
 

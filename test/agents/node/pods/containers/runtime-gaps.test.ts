@@ -6,7 +6,9 @@ import {
   hugePageGaps,
   needsFileCapabilities,
   recursionGaps,
+  withoutWithheld,
 } from '../../../../../agents/node/pods/containers/runtime-gaps.ts';
+import type { RuntimeSecurity } from '../../../../../agents/node/pods/ports.ts';
 import { pod } from '../support/records.ts';
 
 t.test('gaps: only a hardened non-root container depends on file capabilities', async (t) => {
@@ -44,4 +46,20 @@ t.test('gaps: only IfPossible leaves submounts writable against the pod’s wish
   t.match(recursionGaps({ name: 'main', volumeMounts }), [
     { reason: 'RecursiveReadOnlyIgnored', message: /below \/IfPossible stay/ },
   ]);
+});
+
+t.test('gaps: only Docker before 23 must be told which capabilities it lacks', async (t) => {
+  const fit = (asked: RuntimeSecurity, release: string, lacked = ['SYS_TIME', 'BPF']) => {
+    const { security, gaps } = withoutWithheld(asked, lacked, {
+      version: `docker://${release}`,
+    });
+    return [...(security.withheld ?? []), ...gaps.map(({ reason }) => reason)];
+  };
+  t.strictSame(fit({ privileged: true }, '20.10.24'), ['SYS_TIME', 'PrivilegesReduced']);
+  t.strictSame(fit({ capAdd: ['all'] }, '20.10.24'), ['SYS_TIME']);
+  t.strictSame(fit({ capAdd: ['KILL'] }, '20.10.24'), []);
+  t.strictSame(fit({ privileged: true }, '20.10.24', ['BPF']), []);
+  t.strictSame(fit({ privileged: true }, '23.0.0'), []);
+  t.strictSame(fit({ capAdd: ['ALL'] }, '26.1.5'), []);
+  t.strictSame(fit({ capAdd: ['CAP_SYS_TIME'] }, '26.1.5'), ['CapabilitiesUnavailable']);
 });

@@ -1,6 +1,6 @@
 /** securityContext in real containers, as the kernel reports it. */
 
-import { mkdir, writeFile } from 'node:fs/promises';
+import { mkdir, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { buffer } from 'node:stream/consumers';
 import t from 'tap';
@@ -62,6 +62,18 @@ const profile = (type: string, localhostProfile?: string) => ({
   seccompProfile: { type, ...(localhostProfile ? { localhostProfile } : {}) },
 });
 
+/** The first 36 of the capabilities that Docker has. The later ones depend on its version. */
+const BOUNDING = /^CapBnd:\s*\w{7}(\w+)/m.exec(await readFile('/proc/self/status', 'utf8'))?.[1];
+const EFFECTIVE = `(${status('CapEff')}) | cut -c 8-`;
+const PRIVILEGED = [
+  EFFECTIVE,
+  `(${status('Seccomp')})`,
+  'echo 7 > /proc/sys/net/ipv4/ip_default_ttl',
+  'mount -t tmpfs none /dev/shm',
+  'true < /dev/kmsg',
+  'echo done',
+].join(' && ');
+
 const CASES: [name: string, spec: ReturnType<typeof spec>, prints: string][] = [
   ['seccomp-default', spec(status('Seccomp'), {}), '2\n'],
   ['seccomp-runtime', spec(status('Seccomp'), profile('RuntimeDefault')), '2\n'],
@@ -83,6 +95,8 @@ const CASES: [name: string, spec: ReturnType<typeof spec>, prints: string][] = [
     spec(status('CapEff'), { capabilities: { drop: ['ALL', 'KILL'], add: ['ALL', 'KILL'] } }),
     '0000000000000000\n',
   ],
+  ['all-added', spec(EFFECTIVE, { capabilities: { add: ['ALL'] } }), `${BOUNDING}\n`],
+  ['privileged', spec(PRIVILEGED, { privileged: true }), `${BOUNDING}\n0\ndone\n`],
   ['labelled', spec('echo ran', { seLinuxOptions: { level: 's0:c1,c2' } }), 'ran\n'],
   [
     'groups',
