@@ -420,4 +420,6 @@ export type ContainerLimits = {
   /** The CFS quota per `CPU_PERIOD_US`. */
   readonly cpuQuotaUs: number;
   readonly memoryBytes: number;
+  /** Default 0. The runtime neither uses nor keeps it, but its change is a resize too. */
+  readonly memoryRequestBytes?: number;
 };

@@ -31,10 +31,12 @@ export type OomSettings = {
 /** The limits of a container. A limit that it does not set comes from `ofPod`, its pod's spec. */
 export function limitsOf(spec: AnyContainer, ofPod: Sized = {}): ContainerLimits {
   const cpuLimit = cpuMilli(spec, 'limits') || cpuMilli(ofPod, 'limits') || 0;
+  const memoryRequestBytes = memoryBytes(spec, 'requests');
   return {
     cpuShares: cpuSharesOf(cpuMilli(spec, 'requests') ?? cpuLimit),
     cpuQuotaUs: cpuQuotaOf(cpuLimit),
     memoryBytes: memoryBytes(spec, 'limits') || memoryBytes(ofPod, 'limits') || 0,
+    ...(memoryRequestBytes ? { memoryRequestBytes } : {}),
   };
 }
 
@@ -49,9 +51,9 @@ export function cpuQuotaOf(milli: number): number {
   return milli === 0 ? 0 : Math.max(CPU_QUOTA_US_MIN, quota);
 }
 
-/** True if CPU shares, quota and memory limit are equal. */
+/** True if CPU shares, quota, memory limit and memory request are equal. */
 export function sameLimits(one: ContainerLimits, other: ContainerLimits): boolean {
-  return sameCpu(one, other) && one.memoryBytes === other.memoryBytes;
+  return sameCpu(one, other) && sameMemory(one, other);
 }
 
 /** True if resizePolicy requires a restart for this resize. */
@@ -63,12 +65,17 @@ export function resizeNeedsRestart(
   const { resizePolicy = [] } = spec as Container;
   return resizePolicy.some(({ resourceName, restartPolicy }) => {
     if (restartPolicy !== 'RestartContainer') return false;
-    return resourceName === 'cpu' ? !sameCpu(from, to) : from.memoryBytes !== to.memoryBytes;
+    return resourceName === 'cpu' ? !sameCpu(from, to) : !sameMemory(from, to);
   });
 }
 
 function sameCpu(one: ContainerLimits, other: ContainerLimits): boolean {
   return one.cpuShares === other.cpuShares && one.cpuQuotaUs === other.cpuQuotaUs;
+}
+
+function sameMemory(one: ContainerLimits, other: ContainerLimits): boolean {
+  const isSameRequest = (one.memoryRequestBytes ?? 0) === (other.memoryRequestBytes ?? 0);
+  return isSameRequest && one.memoryBytes === other.memoryBytes;
 }
 
 /** The CPU request or limit in millicores; undefined if unset. */

@@ -12,7 +12,7 @@ import type {
   ProbeUpdate,
 } from '../state/containers.ts';
 import { type ContainersStep, initDone, updateContainer } from './container-state.ts';
-import { RESIZE_RETRY_MS } from './resize.ts';
+import { adoptedLimits, RESIZE_RETRY_MS } from './resize.ts';
 import { awaitTurn, isRestartingAll, RESTARTING_ALL } from './restart-all.ts';
 import { claimEarlyExit } from './runtime-events.ts';
 import { beginStop } from './termination.ts';
@@ -83,17 +83,7 @@ export function adoptContainers(step: ContainersStep, found: readonly AdoptedCon
   const { containerStatuses = [], initContainerStatuses = [] } = step.record.pod.status ?? {};
   const statuses = [...containerStatuses, ...initContainerStatuses];
   for (const run of found) {
-    const {
-      name,
-      id,
-      last,
-      exit,
-      restartCount,
-      imageId,
-      hash,
-      limits,
-      hasRecursiveMounts = false,
-    } = run;
+    const { name, id, last, exit, restartCount, imageId, hash, hasRecursiveMounts = false } = run;
     if (last) updateContainer(step, name, { last });
     if (exit) {
       updateContainer(step, name, {
@@ -106,11 +96,11 @@ export function adoptContainers(step: ContainersStep, found: readonly AdoptedCon
       setExited(step, name, exit);
       continue;
     }
-    updateContainer(step, name, { limits });
+    const status = statuses.find(({ containerID }) => containerID === `docker://${id}`);
+    updateContainer(step, name, { limits: adoptedLimits(step.record.pod, run, status) });
     setRunning(step, name, run);
     // Keep the probe results from the pod's status until the probes run again: adoption must not
     // make a pod unready.
-    const status = statuses.find(({ containerID }) => containerID === `docker://${id}`);
     if (status === undefined) continue;
     const { started = false } = status;
     // A container that was frozen by a fault (held down) is reported as not ready. Without a

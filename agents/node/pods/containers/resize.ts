@@ -3,20 +3,23 @@
  * are those that admission has allocated. Pure.
  */
 
+import { hasCondition } from '../../../../src/resources/common/conditions.ts';
 import {
   formatQuantity,
   quantityFromUnits,
   quantityOf,
 } from '../../../../src/resources/common/quantity.ts';
-import type { PodSpec } from '../../../common/kinds.ts';
+import type { ContainerStatus, Pod, PodSpec } from '../../../common/kinds.ts';
 import { type AnyContainer, containerSpec, graceSecondsOf } from '../common/pod-spec.ts';
 import {
   CPU_PERIOD_US,
   cpuSharesOf,
   limitsOf,
+  memoryBytes as memoryBytesOf,
   resizeNeedsRestart,
   sameLimits,
 } from '../common/resources.ts';
+import type { ContainerLimits } from '../ports.ts';
 import type { ContainerRecord } from '../state/containers.ts';
 import type { PodRecord } from '../state/record.ts';
 import { type ContainersStep, updateContainer } from './container-state.ts';
@@ -46,6 +49,21 @@ export function syncLimits(
   }
   updateContainer(step, name, { resize: { kind: 'in-progress' } });
   step.emit({ kind: 'resize-container', name, id, limits: desired });
+}
+
+/**
+ * Adds the memory request, which the runtime does not keep, to the limits of an adopted container.
+ * The request differs from the spec's only during a resize, and then the status has it.
+ */
+export function adoptedLimits(
+  pod: Pod,
+  { name, limits }: { readonly name: string; readonly limits: ContainerLimits },
+  status: ContainerStatus | undefined,
+): ContainerLimits {
+  const isResizing = hasCondition(pod, 'PodResizeInProgress');
+  const source = isResizing && status?.resources ? status : containerSpec(pod, name);
+  const memoryRequestBytes = source && memoryBytesOf(source, 'requests');
+  return { ...limits, ...(memoryRequestBytes ? { memoryRequestBytes } : {}) };
 }
 
 /** The containers that run with other limits than their spec's, or restart for that reason. */
@@ -79,13 +97,18 @@ export function actualResources(
   const canonical = (text: string) => formatQuantity(quantityOf(text));
   const cpu = (milli: number) => canonical(`${Math.ceil(milli)}m`);
   const [requests, limits] = [{ ...resources.requests }, { ...resources.limits }];
-  const { cpuShares, cpuQuotaUs, memoryBytes } = actual;
+  const bytes = (units: number) => canonical(formatQuantity(quantityFromUnits(units, 'BinarySI')));
+  const { cpuShares, cpuQuotaUs, memoryBytes, memoryRequestBytes } = actual;
+  if (memoryRequestBytes !== desired.memoryRequestBytes) {
+    if (memoryRequestBytes) requests['memory'] = bytes(memoryRequestBytes);
+    else delete requests['memory'];
+  }
   if (requests['cpu'] && cpuShares !== desired.cpuShares)
     requests['cpu'] = cpu((1000 * cpuShares) / cpuSharesOf(1000));
   if (cpuQuotaUs === 0 || !limits['cpu']) delete limits['cpu'];
   else limits['cpu'] = cpu((1000 * cpuQuotaUs) / CPU_PERIOD_US);
   if (memoryBytes === 0 || !limits['memory']) delete limits['memory'];
-  else limits['memory'] = canonical(formatQuantity(quantityFromUnits(memoryBytes, 'BinarySI')));
+  else limits['memory'] = bytes(memoryBytes);
   const unlessEmpty = (list: Record<string, string>) =>
     Object.keys(list).length > 0 ? list : undefined;
   return { ...resources, requests: unlessEmpty(requests), limits: unlessEmpty(limits) };

@@ -4,6 +4,7 @@ import t from 'tap';
 import type { Container, Pod } from '../../../../../agents/common/kinds.ts';
 import { resourceFieldValue } from '../../../../../agents/node/pods/common/downward-api.ts';
 import { limitsOf, oomScoreAdj } from '../../../../../agents/node/pods/common/resources.ts';
+import { adoptedLimits } from '../../../../../agents/node/pods/containers/resize.ts';
 import type { PodRecord } from '../../../../../agents/node/pods/state/record.ts';
 import { statusOf } from '../../../../../agents/node/pods/status/pod-status.ts';
 import {
@@ -130,3 +131,30 @@ t.test(
     t.strictSame(shown(withStatus('64Mi')), ['64Mi', '64Mi', undefined]);
   },
 );
+
+const requesting = (memory: string, container: Container = restarting): Pod =>
+  pod({ containers: [{ ...container, resources: { requests: { memory } } }] });
+
+t.test('resize: resizePolicy applies to a change of the memory request alone', async (t) => {
+  const stopping = resizeTo(runningAs(requesting('32Mi')), requesting('64Mi'));
+  t.strictSame(stepsOf(stopping), ['stop-container main']);
+  const status = statusOf(stopping.record, { node: { hostIPs: [] }, previous: undefined }, NOW);
+  t.has(status.containerStatuses?.[0], {
+    allocatedResources: { memory: '64Mi' },
+    resources: { requests: { memory: '32Mi' } },
+  });
+  const inPlace = resizeTo(runningAs(requesting('32Mi', main)), requesting('64Mi', main));
+  t.strictSame(stepsOf(inPlace), ['resize-container main']);
+});
+
+t.test('resize: an adopted container restarts for its request only during a resize', async (t) => {
+  const resources = { requests: { memory: '32Mi' } };
+  const status = { ...main, imageID: '', ready: true, restartCount: 0, resources };
+  const stepsWith = (type: string) => {
+    const of = { ...requesting('64Mi'), status: { conditions: [{ type, status: 'True' }] } };
+    const limits = adoptedLimits(of, { name: 'main', limits: limitsOf(main) }, status);
+    return stepsOf(reduceFrom(runningAs(of, limits), { kind: 'sync' }));
+  };
+  t.strictSame(stepsWith('Ready'), []);
+  t.strictSame(stepsWith('PodResizeInProgress'), ['stop-container main']);
+});
