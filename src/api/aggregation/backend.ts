@@ -20,6 +20,7 @@ import { endpointsOf, resolveService, type ServiceComponents } from '../objects/
 import type { V2Part } from '../openapi/document-writer.ts';
 import type { RemoteOpenApi } from '../openapi/documents.ts';
 import { unreachable } from '../proxy/target.ts';
+import { failWithRequest } from '../proxy/transport.ts';
 import { failure, unavailable } from '../status.ts';
 import type { UserInfo } from '../types.ts';
 import { CachedDocument } from './cached-document.ts';
@@ -184,6 +185,7 @@ export class Backend implements RemoteVersion, RemoteOpenApi {
       let mayRepeat = method === 'GET' && body === undefined;
       const answered = (answer: IncomingMessage) => {
         mayRepeat = false;
+        failWithRequest(answer, outgoing);
         resolve(answer);
       };
       outgoing.on('response', answered);

@@ -2,6 +2,8 @@
 
 import { once } from 'node:events';
 import { get } from 'node:https';
+import type { Socket } from 'node:net';
+import { finished } from 'node:stream/promises';
 import t from 'tap';
 import WebSocket, { WebSocketServer } from 'ws';
 import { deriveFrontProxy } from '../../../src/api/aggregation/front-proxy.ts';
@@ -220,4 +222,16 @@ t.test('aggregation: an upload that the backend refuses early leaves no connecti
   const headers = { 'content-length': '1000' };
   t.match(await api.ask(FLUNDERS, { method: 'POST', body: '{', headers }), { code: 403 });
   await api.until(() => isClosed);
+});
+
+t.test('aggregation: a body without a length does not look complete after a reset', async (t) => {
+  const { api, backend, register } = await startAggregation(t);
+  const connections: Socket[] = [];
+  backend.server.on('connection', (socket: Socket) => connections.push(socket));
+  await register();
+  backend.fault = ({ socket }) => void socket.write('HTTP/1.1 200 OK\r\n\r\nhalf');
+  const answer = await api.open(`${FLUNDERS}?watch=1`);
+  await once(answer, 'data');
+  for (const socket of connections) if (!socket.destroyed) socket.resetAndDestroy();
+  await t.rejects(finished(answer.resume()));
 });
