@@ -62,6 +62,15 @@ function* evaluate(autoscaler: Autoscaler, world: World): Steps<Finding> {
       remedies: [{ text: 'To resume autoscaling', command }],
     };
   }
+  if (active?.reason === 'AmbiguousSelector') {
+    const command = kubectlIn(target.namespace, 'get', 'hpa');
+    return {
+      severity: 'error',
+      reason: 'AmbiguousSelector',
+      cause: `${title} does not scale: ${active.message}`,
+      remedies: [{ text: 'Keep one autoscaler, with the metrics of all of them', command }],
+    };
+  }
   if (active?.status === 'False') return yield* withoutMetrics(autoscaler, active, world);
   if (limited?.reason === 'TooManyReplicas') return atMaximum(autoscaler);
   const holds = `${title} holds ${countOf(autoscaler.status?.desiredReplicas ?? 0, 'replica')}`;

@@ -53,7 +53,12 @@ function* findCause(cronJob: CronJob, world: World): Steps<Finding> {
   }
   const lastMs = Date.parse(status?.lastScheduleTime ?? metadata.creationTimestamp ?? '');
   const missedMs = schedule.latest(lastMs, world.nowMs - START_PATIENCE_MS);
-  if (missedMs !== undefined) return explainMissedRun(cronJob, { missedMs, active }, world);
+  if (missedMs !== undefined) {
+    // Forbid does not wait for a Job that was made by hand.
+    const runs = new Set(status?.active?.map(({ uid }) => uid));
+    const running = jobs.find((job) => runs.has(job.metadata.uid) && !endOf(job));
+    return explainMissedRun(cronJob, { missedMs, active: running }, world);
+  }
   const cause = `${title} runs next at ${timeText(nextMs)}`;
   if (!mayReadAll(world, 'Job', metadata.namespace))
     return unknown('JobsHidden', `${cause}; you may not read its Jobs`);

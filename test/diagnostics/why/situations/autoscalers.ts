@@ -74,6 +74,24 @@ export const AUTOSCALERS: readonly Situation[] = [
   },
   {
     ...common,
+    name: 'two autoscalers for the same pods',
+    async setUp(scene) {
+      await autoscale({ cores: 0.08 })(scene);
+      await create(scene, 'HorizontalPodAutoscaler', 'other', {
+        spec: { ...targeting('web'), maxReplicas: 2 },
+      });
+      await scene.cluster.pass(100);
+      await edit({ maxReplicas: 3 })(scene);
+    },
+    reason: 'AmbiguousSelector',
+    cause: /does not scale: .* also by (other|web)/,
+    command: /get hpa/,
+    async mend({ client }) {
+      await client.delete('HorizontalPodAutoscaler', { namespace: 'default', name: 'other' });
+    },
+  },
+  {
+    ...common,
     name: 'an autoscaler without metrics',
     async setUp(scene) {
       await autoscale({})(scene);

@@ -1,6 +1,7 @@
 /** Workloads whose real controllers cannot create pods, roll out, or finish. */
 
 import t from 'tap';
+import { controllerReference } from '../../../../agents/common/owners.ts';
 import { refOf, refTo } from '../../../../src/diagnostics/why/common/refs.ts';
 import type { Job, Pod, PodSpec } from '../../../../src/resources/generated/kinds.ts';
 import { inDefault, Scene, testSituations } from './harness.ts';
@@ -293,6 +294,22 @@ testSituations([
     cause:
       /missed its run of .*: Job nightly-\d+ is still running, and concurrencyPolicy is Forbid/,
     mend: (scene) => merge(scene, CRON, { spec: { concurrencyPolicy: 'Allow' } }),
+  },
+  {
+    name: 'a Job that was made by hand is not blamed for a missed run',
+    controllers: ['job'],
+    async setUp(scene) {
+      const owner = await cronJob(scene, { concurrencyPolicy: 'Forbid' });
+      const ownerReferences = [controllerReference(owner, 'batch/v1', 'CronJob')];
+      const metadata = { ...key('manual'), ownerReferences };
+      await scene.client.create('Job', { metadata, spec: jobSpec() });
+      await runningPod(scene);
+      scene.cluster.clock.advance(95_000);
+    },
+    subject: CRON,
+    reason: 'MissedSchedule',
+    cause: /missed its run of .*: the controller, which runs on the leader, has not started it/,
+    mend: (scene) => merge(scene, CRON, { spec: { suspend: true } }),
   },
 ]);
 
