@@ -125,7 +125,11 @@ check(
 
 check(
   'endpoint-slices',
-  async () => {},
+  // The pods have no Node, so only such a Service lists them.
+  () => {
+    const body = { spec: { publishNotReadyAddresses: true } };
+    return client.patch('Service', metadata, { type: 'merge', body });
+  },
   () => cluster.list('EndpointSlice').flatMap(({ endpoints }) => endpoints).length === PODS,
 );
 
