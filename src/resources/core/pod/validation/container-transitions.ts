@@ -25,7 +25,7 @@ export function validateContainerTransitions({ status }: Pod, old: Pod): FieldEr
   });
 }
 
-function mayRestartAll({ containers, initContainers = [] }: PodSpec): boolean {
+function mayRestartAll({ containers = [], initContainers = [] }: PodSpec): boolean {
   return [...containers, ...initContainers].some(({ restartPolicyRules }) =>
     restartPolicyRules?.some(({ action }) => action === 'RestartAllContainers'),
   );
