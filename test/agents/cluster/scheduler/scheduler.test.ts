@@ -187,7 +187,7 @@ t.test('scheduler: a resized pod counts with what its node holds for it', async 
   await staysPending('second');
   await patch('status', { status: { containerStatuses: sized('1') } });
   await cluster.until('the decrease frees room', () => bound(cluster).length === 2, 3000);
-  await patch('resize', { spec: { containers: sized('9') } });
+  await patch('resize', { spec: { containers: sized('2') } });
   await staysPending('third');
   await patch('status', {
     status: { conditions: [{ type: 'PodResizePending', status: 'True', reason: 'Infeasible' }] },

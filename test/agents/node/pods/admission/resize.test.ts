@@ -11,6 +11,9 @@ t.jobs = 3;
 const alive = setInterval(() => {}, 1_000);
 t.teardown(() => clearInterval(alive));
 
+/** An infeasible resize reaches a node through an API of 0.5.0, or without this plugin. */
+const UNCHECKED = { disableAdmissionPlugins: ['PodResizeValidator'] };
+
 const asking = (cpu: string) => ({ ...sleeper, resources: { requests: { cpu } } });
 const pending = (pod: Pod | undefined) =>
   pod?.status?.conditions?.find(({ type }) => type === 'PodResizePending');
@@ -32,7 +35,7 @@ async function resize(node: TestNode, name: string, cpu: string): Promise<Pod | 
 t.test(
   'resize: an infeasible one changes nothing, also after a restart of the agent',
   async (t) => {
-    const { node, runtime } = await world(t);
+    const { node, runtime } = await world(t, UNCHECKED);
     await node.run('a', { containers: [asking('100m')] });
     const id = containerId(await node.podUntil('a', 'is ready', isReady));
     t.match(pending(await resize(node, 'a', '5000')), {
@@ -95,7 +98,7 @@ t.test(
 );
 
 t.test('resize: pod-level requests are admitted like those of containers', async (t) => {
-  const { node } = await world(t);
+  const { node } = await world(t, UNCHECKED);
   await node.run('a', { containers: [sleeper], resources: { requests: { cpu: '100m' } } });
   await node.podUntil('a', 'is ready', isReady);
   const resizePod = (cpu: string) =>
@@ -116,4 +119,18 @@ t.test('resize: pod-level requests are admitted like those of containers', async
     (pod) => pod?.status?.resources?.requests?.['cpu'] === '200m',
   );
   t.strictSame([grown?.status?.allocatedResources, pending(grown)], [{ cpu: '200m' }, undefined]);
+});
+
+t.test('resize: a running init container gets its new resources', async (t) => {
+  const { node, runtime } = await world(t);
+  const initAsking = (cpu: string) => [{ ...asking(cpu), name: 'init' }];
+  const initOf = (pod: Pod | undefined) => pod?.status?.initContainerStatuses?.[0];
+  await node.run('a', { initContainers: initAsking('100m'), containers: [sleeper] });
+  const before = await node.podUntil('a', 'initializes', (pod) => !!initOf(pod)?.state?.running);
+  const body = { spec: { initContainers: initAsking('500m') } };
+  const key = { namespace: 'default', name: 'a' };
+  await node.client.patch('Pod', key, { type: 'strategic', body }, { subresource: 'resize' });
+  await node.podUntil('a', 'grows', (pod) => initOf(pod)?.resources?.requests?.['cpu'] === '500m');
+  const id = initOf(before)?.containerID?.slice('docker://'.length) ?? '';
+  t.equal((await runtime.inspect(id, new AbortController().signal))?.limits.cpuShares, 512);
 });

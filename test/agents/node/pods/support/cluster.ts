@@ -60,6 +60,7 @@ export class FakePodNetwork implements PodNetwork {
 }
 
 export type TestNodeOptions = {
+  readonly disableAdmissionPlugins?: readonly string[];
   readonly runtime: ContainerRuntime;
   readonly mounter: Mounter;
   readonly clock?: Clock;
@@ -93,7 +94,10 @@ export class TestNode {
     this.client = createLocalClient(
       {
         ...common,
-        verbs: createVerbs(common, { mountServiceAccountTokens: true }),
+        verbs: createVerbs(common, {
+          mountServiceAccountTokens: true,
+          disableAdmissionPlugins: options.disableAdmissionPlugins ?? [],
+        }),
         // The agent has a node's permissions.
         authorizer: createPermissions(store, ['Node', 'RBAC']).members,
       },
