@@ -176,20 +176,20 @@ export class PathWriter {
         ...common,
         consumes: body === undefined ? ['*/*'] : bodyTypes,
         produces: JSON_TYPES,
-        parameters: body === undefined ? query : [inBody, ...query],
+        parameters: unlessEmpty(body === undefined ? query : [inBody, ...query]),
         responses: { 200: { description: 'OK', schema: answer } },
       };
     }
     return {
       ...common,
-      parameters: query,
+      parameters: unlessEmpty(query),
       ...(body === undefined ? {} : { requestBody: { content: content(bodyTypes, body) } }),
       responses: { 200: { description: 'OK', content: content(JSON_TYPES, answer) } },
     };
   }
 
-  #inPath(names: readonly string[]): readonly JsonSchema[] {
-    return names.map((name) =>
+  #inPath(names: readonly string[]): readonly JsonSchema[] | undefined {
+    return unlessEmpty(names)?.map((name) =>
       this.#parameter({ name, type: 'string', description: `${name} of the object` }, 'path', true),
     );
   }
@@ -206,6 +206,11 @@ export class PathWriter {
       uniqueItems: this.#dialect === 'v2' ? true : undefined,
     };
   }
+}
+
+/** Go omits an empty list, so a document that had one would change when a client writes it again. */
+function unlessEmpty<T>(list: readonly T[]): readonly T[] | undefined {
+  return list.length === 0 ? undefined : list;
 }
 
 function patchTypesOf(kind: ResourceKind): readonly string[] {

@@ -167,6 +167,14 @@ t.test('openapi: every reference resolves, in both versions', async (t) => {
   }
 });
 
+t.test('openapi: version 3 has no empty list, which Go omits when it writes one', async (t) => {
+  const documents = new OpenApiDocuments(new KindCatalog(fixedKinds(allKinds)), '0');
+  for (const name of Object.keys(JSON.parse((await documents.index()).bytes.toString()).paths)) {
+    const text = String((await documents.groupVersion(name))?.bytes);
+    t.strictSame([...new Set(text.match(/"[\w-]+":(\[\]|\{\}|null)/g))], [], name);
+  }
+});
+
 t.test('openapi: has the extensions that kubectl reads', async (t) => {
   const server = await startServer(t);
   const index = (await server.ask('/openapi/v3')).body;
