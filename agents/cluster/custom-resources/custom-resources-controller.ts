@@ -11,6 +11,10 @@ import { collect, runInSharedBudget } from '../../../src/lib/event-loop/time-bud
 import { isoSeconds } from '../../../src/lib/iso-seconds.ts';
 import { CLEANUP_FINALIZER } from '../../../src/resources/apiextensions/custom-resource-definition.ts';
 import { withCondition } from '../../../src/resources/apiextensions/names.ts';
+import {
+  isStatusBehind,
+  observedAt,
+} from '../../../src/resources/apiextensions/observed-generation.ts';
 import { isConditionTrue } from '../../../src/resources/common/conditions.ts';
 import type { KubeObject } from '../../../src/resources/types.ts';
 import { API_SERVER } from '../../common/identity.ts';
@@ -74,10 +78,11 @@ async function reconcile(context: ControllerContext, name: string): Promise<Reco
   if (outline === undefined) return { kind: 'done' };
   const { deletionTimestamp, finalizers = [] } = outline.metadata;
   const isLeaving = deletionTimestamp !== undefined && finalizers.includes(CLEANUP_FINALIZER);
-  if (!isLeaving && !isWaiting(outline)) return { kind: 'done' };
+  const isBehind = deletionTimestamp === undefined && isStatusBehind(outline);
+  if (!isLeaving && !isBehind && !isWaiting(outline)) return { kind: 'done' };
   const definition = client.informer(KIND).get({ name });
   if (definition === undefined) return { kind: 'done' };
-  // The API tries to accept a definition's names on every write, so an unchanged update is enough.
+  // The API decides a definition's status on every write, so an unchanged update is enough.
   if (!isLeaving) {
     await client.update(KIND, definition);
     return { kind: 'done' };
@@ -103,7 +108,8 @@ async function markInProgress(
   const before = status.conditions ?? [];
   if (before.some(({ reason }) => reason === said.reason)) return definition;
   const conditions = withCondition(before, 'Terminating', said, isoSeconds(clock.nowMs()));
-  return client.updateStatus(KIND, { ...definition, status: { ...status, conditions } });
+  const observed = observedAt({ ...status, conditions }, definition.metadata.generation);
+  return client.updateStatus(KIND, { ...definition, status: observed });
 }
 
 /** Deletes every object; returns true if none was left. */

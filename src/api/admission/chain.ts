@@ -15,7 +15,12 @@ import {
   podCertificateSigning,
   trustBundleAttest,
 } from './certificates.ts';
-import { customResourceLifecycle, definitionNames, definitionsAhead } from './custom-resources.ts';
+import {
+  customResourceLifecycle,
+  definitionGeneration,
+  definitionNames,
+  definitionsAhead,
+} from './custom-resources.ts';
 import { declaredFeatures } from './declared-features.ts';
 import { deviceAdminAccess } from './device-admin-access.ts';
 import { foreignSettings } from './foreign-settings.ts';
@@ -121,6 +126,7 @@ const ALWAYS: readonly AdmissionPlugin[] = [
 const LAST: readonly AdmissionPlugin[] = [
   definitionsAhead,
   definitionNames,
+  definitionGeneration,
   customResourceLifecycle,
 ];
 

@@ -5,7 +5,9 @@
  */
 
 import { decideNames } from '../../resources/apiextensions/names.ts';
+import { observedAt } from '../../resources/apiextensions/observed-generation.ts';
 import { isConditionTrue } from '../../resources/common/conditions.ts';
+import { countGeneration } from '../../resources/common/declare-kind.ts';
 import type { CustomResourceDefinition } from '../../resources/generated/kinds.ts';
 import { internalKey, objectKey } from '../../store/keys.ts';
 import { definitionOutlines, outlineOf } from '../custom/outline.ts';
@@ -49,6 +51,18 @@ export const definitionNames: AdmissionPlugin = {
       present === undefined ? { key, is: 'absent' } : { key, is: 'at', revision: present.revision },
     );
     operations.push({ op: 'put', key, value: Buffer.from('{}'), revisionOffset: -1 });
+  },
+};
+
+/** Sets `observedGeneration`: a definition is served from the transaction that stores it. */
+export const definitionGeneration: AdmissionPlugin = {
+  name: 'CustomResourceDefinitionGeneration',
+  handles: definitionNames.handles,
+  mutate: ({ object, old }) => {
+    const definition = object as CustomResourceDefinition;
+    // The update counts the generation only after admission, but no later plugin changes the spec.
+    if (old !== undefined) countGeneration(definition, old as CustomResourceDefinition);
+    definition.status = observedAt(definition.status ?? {}, definition.metadata.generation);
   },
 };
 

@@ -7,6 +7,7 @@ import { declareKind, PLAIN, validatorsOf } from '../common/declare-kind.ts';
 import type { CustomResourceDefinition } from '../generated/kinds.ts';
 import { completeDefinition } from './complete.ts';
 import { withCondition } from './names.ts';
+import { SERVER_CONDITIONS } from './observed-generation.ts';
 import { handOverPreinstalled } from './preinstalled.ts';
 import { unknownFormats } from './schema-rules.ts';
 import { definitionV1beta1 } from './v1beta1.ts';
@@ -86,9 +87,6 @@ export const customResourceDefinitionKind = declareKind<CustomResourceDefinition
   ...PLAIN_TABLE,
 });
 
-/** Conditions that only the server sets. Clients may add and remove others. */
-const DECIDED: ReadonlySet<string> = new Set(['NamesAccepted', 'Established', 'Terminating']);
-
 /** Adds the storage version to `status.storedVersions`. Mutates. */
 function noteStorageVersion(definition: CustomResourceDefinition): void {
   const stored = definition.status?.storedVersions ?? [];
@@ -98,8 +96,8 @@ function noteStorageVersion(definition: CustomResourceDefinition): void {
 }
 
 /**
- * Keeps `storedVersions`, `acceptedNames` and conditions that a status update omits: they could not
- * be recomputed. Go clients send omitted fields as empty lists and names. Mutates.
+ * Keeps the server's fields and conditions that a status update omits: they could not be
+ * recomputed. Go clients send omitted fields as empty lists and names. Mutates.
  */
 function keepServerFields(
   definition: CustomResourceDefinition,
@@ -112,9 +110,12 @@ function keepServerFields(
   if ((status.acceptedNames?.kind ?? '') === '' && old.acceptedNames !== undefined) {
     status.acceptedNames = old.acceptedNames;
   }
+  if (!status.observedGeneration && old.observedGeneration !== undefined) {
+    status.observedGeneration = old.observedGeneration;
+  }
   const given = status.conditions ?? [];
   const kept = (old.conditions ?? []).filter(
-    ({ type }) => DECIDED.has(type) && !given.some((one) => one.type === type),
+    ({ type }) => SERVER_CONDITIONS.has(type) && !given.some((one) => one.type === type),
   );
   if (kept.length > 0) status.conditions = [...kept, ...given];
   definition.status = status;

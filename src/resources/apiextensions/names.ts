@@ -76,7 +76,7 @@ export function withCondition(
   const present = conditions.find((one) => one.type === type);
   const lastTransitionTime =
     present?.status === said.status ? (present.lastTransitionTime ?? nowIso) : nowIso;
-  const condition = { type, ...said, lastTransitionTime };
+  const condition = { ...present, type, ...said, lastTransitionTime };
   if (present === undefined) return [...conditions, condition];
   return conditions.map((one) => (one.type === type ? condition : one));
 }

@@ -83,6 +83,32 @@ t.test('custom resources: a conflicting name is accepted once it is free', async
   });
 });
 
+t.test('custom resources: the status of a definition has the observed generation', async (t) => {
+  const cluster = await TestCluster.start();
+  t.teardown(() => cluster.stop());
+  const { client } = cluster;
+  const kind = 'CustomResourceDefinition';
+  const key = { name: 'widgets.example.com' };
+  const observed = ({ status }: Definition) =>
+    [status, ...(status?.conditions ?? [])].map((one) => one?.observedGeneration);
+  const patch = (body: object) => client.patch(kind, key, { type: 'merge', body });
+  t.strictSame(observed(await client.create(kind, definition('widgets', 'Widget'))), [1, 1, 1]);
+  t.strictSame(observed(await patch({ metadata: { labels: { a: 'b' } } })), [1, 1, 1]);
+  const changed = await patch({ spec: { names: { shortNames: ['w'] } } });
+  t.strictSame([changed.metadata.generation, observed(changed)], [2, [2, 2, 2]]);
+  const emptied = await client.updateStatus(kind, { ...changed, status: {} });
+  t.strictSame(observed(emptied), [2, 2, 2], 'a client that omits it does not remove it');
+
+  // A replica that runs 0.5.0 changes the spec and leaves the status behind.
+  const status = { ...emptied.status, observedGeneration: 1 };
+  t.equal((await client.updateStatus(kind, { ...emptied, status })).status?.observedGeneration, 1);
+  await cluster.lead('custom-resources');
+  await cluster.until(
+    'the status has caught up',
+    async () => (await client.get(kind, key)).status?.observedGeneration === 2,
+  );
+});
+
 t.test('custom resources: garbage collection and namespace deletion include them', async (t) => {
   const cluster = await TestCluster.start({ namespaces: ['default', 'doomed'] });
   t.teardown(() => cluster.stop());

@@ -38,7 +38,7 @@ const OWN_VALUES: readonly (readonly [RegExp, string])[] = [
  * The status that upstream's controllers write to a CustomResourceDefinition later. Skein sets it
  * at creation.
  */
-const DECIDED_LATER = ['acceptedNames', 'conditions'];
+const DECIDED_LATER = ['acceptedNames', 'conditions', 'observedGeneration'];
 /** Schemas and versions in the refusal of a definition: upstream quotes them by the names of its own fields. */
 const QUOTED_PARTS = /(?<=Invalid value: )(\{"|\[\{").*?[}\]](?=: )/g;
 
