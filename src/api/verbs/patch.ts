@@ -81,8 +81,18 @@ export function applyPatch(
       return applyMergePatch(target, patch.body);
     case 'strategic':
       if (schema === undefined) throw unsupportedMediaType(NOT_STRATEGIC);
-      return applyStrategicMerge(schema, target, patch.body);
+      return applyStrategicMerge(schema, target, withoutTypeMeta(patch.body));
     default:
       return unreachable(patch.type);
   }
+}
+
+/**
+ * Kubernetes decodes the result of a strategic merge patch as the path's type, whatever type the
+ * patch names. Ansible relies on that: it patches a Scale with `kind: Deployment`.
+ */
+function withoutTypeMeta(body: unknown): unknown {
+  if (!isRecord(body)) return body;
+  const { apiVersion: _apiVersion, kind: _kind, ...rest } = body;
+  return rest;
 }

@@ -42,6 +42,27 @@ t.test('scale: has replicas and selector, and changes replicas', async (t) => {
   t.match(await failing(verbs.update(context(), where, scale)), { code: 409, reason: 'Conflict' });
 });
 
+t.test('scale: the kind and version in a strategic merge patch are ignored', async (t) => {
+  const harness = await setUp();
+  await withDeployment(harness);
+  const { verbs, context, target } = harness;
+  const where = target('apps/deployments', 'default', 'web', 'scale');
+  // As Ansible's k8s_scale sends it.
+  const body = { kind: 'Deployment', metadata: { name: 'web' }, spec: { replicas: 4 } };
+  t.has(parse(await verbs.patch(context(), where, { type: 'strategic', body })), {
+    kind: 'Scale',
+    spec: { replicas: 4 },
+  });
+  t.has(await failing(verbs.patch(context(), where, { type: 'merge', body })), { code: 422 });
+  const other = { apiVersion: 'v1', kind: 'Scale', spec: { replicas: 5 } };
+  const main = target('apps/deployments', 'default', 'web');
+  t.has(parse(await verbs.patch(context(), main, { type: 'strategic', body: other })), {
+    apiVersion: 'apps/v1',
+    kind: 'Deployment',
+    spec: { replicas: 5 },
+  });
+});
+
 t.test('scale: a merge patch sets replicas; a negative number is Invalid', async (t) => {
   const harness = await setUp();
   await withDeployment(harness);
