@@ -52,9 +52,11 @@ function hostPortErrors(request: AdmissionRequest, spec: PodSpec, field: string)
   return (['initContainers', 'containers'] as const).flatMap((list) =>
     (spec[list] ?? []).flatMap(({ ports = [] }, index) =>
       ports.flatMap((port, position) => {
-        const why = whyRefused(request, spec, port);
-        const at = `${field}.${list}[${index}].ports[${position}].hostPort`;
-        return why === undefined ? [] : [invalid(at, port.hostPort, why)];
+        // On the host network, `hostPort` defaults to `containerPort` in pods, not in templates.
+        const key = spec.hostNetwork === true && !port.hostPort ? 'containerPort' : 'hostPort';
+        const why = whyRefused(request, spec, { ...port, hostPort: port[key] ?? 0 });
+        const at = `${field}.${list}[${index}].ports[${position}].${key}`;
+        return why === undefined ? [] : [invalid(at, port[key], why)];
       }),
     ),
   );

@@ -47,6 +47,27 @@ t.test('host ports: a workload gets a warning', async (t) => {
   ]);
 });
 
+t.test('host ports: a workload on the host network is warned of its container port', async (t) => {
+  const api = await open();
+  const labels = { app: 'a' };
+  const warningsOf = async (name: string, hostNetwork: boolean) => {
+    const warnings: string[] = [];
+    const containers = [container({ containerPort: 7946 })];
+    const template = { metadata: { labels }, spec: { hostNetwork, containers } };
+    const body = { metadata: { name }, spec: { selector: { matchLabels: labels }, template } };
+    await api.verbs.create(
+      api.context({ warnings }),
+      api.target('apps/daemonsets', 'default'),
+      body,
+    );
+    return warnings;
+  };
+  t.match(await warningsOf('speaker', true), [
+    /^spec.template.spec.containers\[0\].ports\[0\].containerPort: pods with host port 7946 will be refused/,
+  ]);
+  t.same(await warningsOf('plain', false), []);
+});
+
 t.test('host ports: the first namespace to use a node port keeps it', async (t) => {
   const api = await open();
   const { create } = api;
