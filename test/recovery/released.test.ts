@@ -11,6 +11,7 @@ import { parseJson } from '../../src/lib/exact-json.ts';
 import { runCommand } from '../../src/lib/linux/command.ts';
 import { silentLogger } from '../../src/lib/logger.ts';
 import { seededRandom } from '../../src/lib/random.ts';
+import { readRemovedVersions } from '../../src/membership/removed-versions.ts';
 import { addFamily } from '../../src/membership/second-family.ts';
 import { readOfflineNode, rebuildState } from '../../src/recovery/offline-node.ts';
 import { restoreBackup } from '../../src/recovery/restore.ts';
@@ -43,6 +44,7 @@ async function checkObjects(t: Test, root: string, release: Release): Promise<vo
   const node = await readOfflineNode(root);
   t.strictSame(node.faults, []);
   const state = await rebuildState(node.storage, 'commit', node.keyring);
+  t.equal(readRemovedVersions(state), 'inherited', 'discovery keeps its list');
   const stored = new Map<string, Stored>();
   const listed = state.list('/');
   for (const { object } of listed.kind === 'listed' ? listed.items : []) {
