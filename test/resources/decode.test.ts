@@ -174,6 +174,7 @@ t.test('decode: a zero plain field is dropped, a zero pointer field is kept', as
   t.same(schema.enum, ['a', null], 'where anything may stand, null is something');
   const budget = { metadata: { name: 'a' }, status: { disruptionsAllowed: 0 } };
   checkStructure(budget, 'io.k8s.api.policy.v1.PodDisruptionBudget');
-  t.same(budget.status, { disruptionsAllowed: 0 }, 'as do those that Go always writes');
+  const counts = { disruptionsAllowed: 0, currentHealthy: 0, desiredHealthy: 0, expectedPods: 0 };
+  t.same(budget.status, counts, 'as do those that Go always writes');
   t.notOk('minReadySeconds' in object.spec);
 });

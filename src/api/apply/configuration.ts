@@ -5,13 +5,14 @@
 
 import { isRecord } from '../../lib/is-record.ts';
 import { statusParts } from '../../resources/common/declare-kind.ts';
+import { checkStructure } from '../../resources/common/decode.ts';
 import { mergeTypeOf } from '../../resources/common/merge-types.ts';
 import type { MergeType } from '../../resources/schema-types.ts';
 import type { KubeObject, ResourceKind } from '../../resources/types.ts';
 import { requireFewListed } from '../objects/bulk.ts';
 import { apiVersionOf } from '../objects/encode.ts';
 import { badRequest } from '../status.ts';
-import type { Target } from '../types.ts';
+import type { Configuration, Target } from '../types.ts';
 import { fieldStep, itemStep, pathText, valueStep } from './path-element.ts';
 
 /** Metadata that identifies the object. */
@@ -23,31 +24,44 @@ const FAULTS_MAX = 20;
  * Reads the part of an apply's body that the target writes: spec and status have separate
  * endpoints. Throws 400.
  */
-export function readConfiguration(target: Target, body: unknown): KubeObject {
-  const { kind, served, subresource } = target;
+export function readConfiguration(target: Target, { body, isManifest }: Configuration): KubeObject {
+  const { kind, served } = target;
   const version = served ?? kind;
   if (!isRecord(body)) throw badRequest('error decoding YAML: the configuration is not an object');
-  const { apiVersion = '', kind: name = '', metadata = {} } = body;
+  const { apiVersion = '', kind: name = '' } = body;
+  const given = body['metadata'] ?? {};
   if (apiVersion !== apiVersionOf(version) || name !== kind.kind) {
     throw badRequest(`invalid object type: ${typeText(String(apiVersion), String(name))}`);
   }
-  if (!isRecord(metadata)) throw badRequest('metadata must be an object');
+  if (!isRecord(given)) throw badRequest('metadata must be an object');
+  // A null namespace, which templates render, would remove the object's own in the merge.
+  const { namespace, ...others } = given;
+  const metadata = namespace === null ? others : given;
   if ((metadata['managedFields'] ?? null) !== null) {
     throw badRequest('metadata.managedFields must be nil');
   }
   if (kind.custom === undefined) requireFewListed(body);
   const faults: string[] = [];
   findFaults(mergeTypeOf(version), body, [], faults);
+  // Skein's own manifests are decoded strictly after the merge. They stay applied whatever their
+  // status holds.
+  if (faults.length === 0 && kind.custom === undefined && !isManifest) {
+    faults.push(...deeperFaults(target, body));
+  }
   if (faults.length > 0) {
     const object = `${metadata['namespace'] ?? ''}/${metadata['name'] ?? ''}`;
     const what = `${object}; ${typeText(apiVersion, name)}`;
     const list = faults.length === 1 ? faults[0] : `errors:\n  ${faults.join('\n  ')}`;
     throw badRequest(`failed to create typed patch object (${what}): ${list}`);
   }
-  if (subresource === 'status') return statusPart(kind, body, metadata) as KubeObject;
+  if (writesStatus(target)) return statusPart(kind, body, metadata) as KubeObject;
   const { status: _status, ...wanted } = body;
   return { ...(kind.hasStatus ? wanted : body), metadata } as KubeObject;
 }
+
+/** A CertificateSigningRequest's `approval` writes the conditions of its status. */
+const writesStatus = ({ subresource }: Target): boolean =>
+  subresource === 'status' || subresource === 'approval';
 
 /** The status, and the metadata that identifies the object. */
 function statusPart(
@@ -60,6 +74,20 @@ function statusPart(
   const entries = Object.entries(metadata).filter(([key]) => written.includes(key));
   const rest = { apiVersion, kind: kind.kind, metadata: Object.fromEntries(entries) };
   return status === undefined ? rest : { ...rest, status };
+}
+
+/**
+ * The faults that merge types do not show: unknown fields within atomic values, and wrong types in
+ * the part that the target does not write. The written part is decoded after the merge.
+ */
+function deeperFaults(target: Target, body: object): readonly string[] {
+  const { kind, served } = target;
+  const isWritten = (path: string): boolean =>
+    !kind.hasStatus || /^status\b/.test(path) === writesStatus(target);
+  return checkStructure(body, (served ?? kind).schema, { onUnknown: 'keep' }).flatMap((problem) => {
+    if (problem.kind === 'unknown') return `.${problem.path}: field not declared in schema`;
+    return isWritten(problem.path) ? [] : `.${problem.path}: ${problem.message}`;
+  });
 }
 
 function typeText(apiVersion: string, kind: string): string {
@@ -89,9 +117,10 @@ function findFaults(
     if (faults.length >= FAULTS_MAX) return;
     const step = type.shape === 'set' ? valueStep(item) : itemStep(type, item);
     if (step === undefined) {
-      const keys = type.shape === 'keyed' ? type.keys.join(', ') : '';
+      const keys =
+        type.shape === 'keyed' ? type.keys.map((key) => JSON.stringify(key)).join(' ') : '';
       faults.push(
-        `${pathText(path)}: element ${at}: associative list with keys has an element that omits a key field (${keys}) without default value`,
+        `${pathText(path)}: element ${at}: associative list with keys has an element that omits all key fields [${keys}] (and doesn't have default values for any key fields)`,
       );
       continue;
     }

@@ -23,16 +23,19 @@ export function valueStep(item: unknown): string {
   return `v:${JSON.stringify(item)}`;
 }
 
-/** The path element of an item in a keyed list; undefined if it lacks a key without a default. */
+/**
+ * The path element of an item in a keyed list. An item may omit optional keys, such as the shareID
+ * of a device. Undefined if it omits all keys, and none has a default.
+ */
 export function itemStep({ keys, keyDefaults }: KeyedMerge, item: unknown): string | undefined {
   if (!isRecord(item)) return undefined;
   let text = '';
   for (const key of keys) {
     const value = item[key] ?? keyDefaults[key];
-    if (value === undefined) return undefined;
+    if (value === undefined) continue;
     text += `${text === '' ? '' : ','}${JSON.stringify(key)}:${JSON.stringify(value)}`;
   }
-  return `k:{${text}}`;
+  return text === '' ? undefined : `k:{${text}}`;
 }
 
 /** The canonical spelling of a client's path element; undefined if it is malformed. */

@@ -12,13 +12,15 @@ import { jsonType } from '../../resources/common/decode.ts';
 import { badRequest } from '../status.ts';
 import type { PatchType } from '../types.ts';
 import { badFieldsIn, checkDecoded, type DecodeOptions } from './decode.ts';
-import { duplicateKeys } from './duplicate-keys.ts';
+import { DUPLICATES_MAX, duplicateKeys } from './duplicate-keys.ts';
 import { duplicatesText } from './yaml.ts';
 import { parseYamlAside } from './yaml-thread.ts';
 
 export type PatchOptions = Pick<DecodeOptions, 'fieldValidation' | 'warnings'> & {
   readonly duplicates: string[];
 };
+
+const OPERATION_FIELDS = ['op', 'path', 'from', 'value'];
 
 /** The value of a patch. Rejects with ApiError 400. */
 export async function decodePatch(
@@ -49,12 +51,25 @@ async function decodeText(
     throw badRequest(type === 'strategic' ? why : `error decoding patch: ${why}`);
   }
   const { fieldValidation, warnings, duplicates } = options;
-  // Upstream does not check the keys of JSON patch operations.
-  if (type !== 'json' && fieldValidation !== 'Ignore') {
+  if (fieldValidation !== 'Ignore') {
     if (timeBudget.isSpent) await timeBudget.yieldNow();
-    (fieldValidation === 'Strict' ? duplicates : warnings).push(...badFieldsIn(text));
+    const texts = type === 'json' ? badOperationFields(text, value) : badFieldsIn(text);
+    (fieldValidation === 'Strict' ? duplicates : warnings).push(...texts);
   }
   return value;
+}
+
+/** The messages about duplicate and unknown fields in the operations of a JSON patch. */
+function badOperationFields(text: string, operations: unknown): readonly string[] {
+  const unknown: string[] = [];
+  for (const [at, operation] of Array.isArray(operations) ? operations.entries() : []) {
+    for (const key of isRecord(operation) ? Object.keys(operation) : []) {
+      if (unknown.length >= DUPLICATES_MAX) break;
+      if (!OPERATION_FIELDS.includes(key))
+        unknown.push(`unknown field ${JSON.stringify(`[${at}].${key}`)}`);
+    }
+  }
+  return [...badFieldsIn(text), ...unknown].map((message) => `json patch ${message}`);
 }
 
 /**

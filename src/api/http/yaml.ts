@@ -2,7 +2,7 @@
  * YAML parser and writer. Pure, so that it runs in the main thread or in a worker (yaml-thread.ts).
  */
 
-import { stringify, type YAMLParseError } from 'yaml';
+import { type Document, stringify, visit, type YAMLParseError } from 'yaml';
 import { messageOf } from '../../lib/errors.ts';
 import { parseJson } from '../../lib/exact-json.ts';
 import { KUBERNETES_YAML } from '../../lib/kubernetes-yaml.ts';
@@ -51,6 +51,10 @@ export function parseYaml(text: string): YamlOutcome {
     const alias = text.includes('*') ? unresolvedAliasIn(document) : undefined;
     if (alias !== undefined)
       return { kind: 'failed', why: placed(UNRESOLVED_ALIAS, lineAt(alias)) };
+    const infinite = /\.(inf|nan)/i.test(text) ? nonFiniteIn(document) : undefined;
+    if (infinite !== undefined) {
+      return { kind: 'failed', why: `json: unsupported value: ${infinite}` };
+    }
     const value: unknown = document.toJS({ maxAliasCount: YAML_ALIASES_MAX });
     const reports = duplicates
       .slice(0, DUPLICATES_MAX)
@@ -62,6 +66,19 @@ export function parseYaml(text: string): YamlOutcome {
   } catch (error) {
     return { kind: 'failed', why: messageOf(error) };
   }
+}
+
+/** Go's name of the first number that JSON cannot hold: `.inf` or `.nan`. */
+function nonFiniteIn(document: Document): string | undefined {
+  let found: string | undefined;
+  visit(document, {
+    Scalar(_key, { value }) {
+      if (typeof value !== 'number' || Number.isFinite(value)) return undefined;
+      found = Number.isNaN(value) ? 'NaN' : `${value > 0 ? '+' : '-'}Inf`;
+      return visit.BREAK;
+    },
+  });
+  return found;
 }
 
 /** A JSON text as YAML. */

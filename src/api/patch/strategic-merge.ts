@@ -87,12 +87,13 @@ function mergeField(field: FieldSchema | undefined, { target, patch, key }: Fiel
     return;
   }
   const merges = field?.type === 'array' && strategies(field).includes('merge');
-  if (!merges) {
-    setMember(target, key, cleanList(field, value));
-    return;
-  }
   const before = Array.isArray(present) ? present : [];
-  setMember(target, key, mergeList(field, before, { items: value, order: orderOf(patch, key) }));
+  const order = merges ? orderOf(patch, key) : undefined;
+  // A list that the object lacks is taken as it is, so items with the same key all stay.
+  const isNew = before.length === 0 && order === undefined;
+  const list =
+    !merges || isNew ? cleanList(field, value) : mergeList(field, before, { items: value, order });
+  setMember(target, key, list);
 }
 
 type ListPatch = {
@@ -106,12 +107,8 @@ function mergeList(
   before: readonly unknown[],
   { items, order }: ListPatch,
 ): unknown[] {
-  const isReplace = (item: unknown) => isRecord(item) && item[DIRECTIVE] === 'replace';
-  if (items.some(isReplace)) {
-    return cleanList(
-      field,
-      items.filter((item) => !isReplace(item)),
-    );
+  if (items.some((item) => isRecord(item) && item[DIRECTIVE] === 'replace')) {
+    return cleanList(field, items);
   }
   countMerged(Math.max(items.length, order?.length ?? 0));
   const { mergeKey } = field;
@@ -181,7 +178,10 @@ function mergeScalars(target: readonly unknown[], patch: readonly unknown[]): un
 /** Removes directives from a list that is replaced as a whole. */
 function cleanList(field: FieldSchema | undefined, items: readonly unknown[]): unknown[] {
   return items
-    .filter((item) => !(isRecord(item) && item[DIRECTIVE] === 'delete'))
+    .filter(
+      (item) =>
+        !(isRecord(item) && (item[DIRECTIVE] === 'delete' || item[DIRECTIVE] === 'replace')),
+    )
     .map((item) =>
       isRecord(item) ? mergeObject(shapeOf(field?.items), {}, item) : cloneJson(item),
     );

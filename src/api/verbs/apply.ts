@@ -31,8 +31,11 @@ export async function applyObject(
   requireManager(context);
   const name = requiredName(target);
   const timeBudget = new TimeBudget(verbs.clock);
-  const configuration = readConfiguration(target, patch.body);
+  const given = readConfiguration(target, patch);
   if (timeBudget.isSpent) await timeBudget.yieldNow();
+  // Only a new object needs its name in the configuration.
+  const configuration = { ...given, metadata: { ...given.metadata } };
+  if (!Object.hasOwn(given.metadata, 'name')) configuration.metadata.name = name;
   requireName(name, configuration);
   // The configuration itself is not modified: it may be written to the annotation of client-side
   // apply.
@@ -46,14 +49,18 @@ export async function applyObject(
     isManifest: patch.isManifest ?? false,
     nowIso: nowIso(verbs.clock),
   };
-  const planner = plannerFor(request, (old) => {
+  const planner = plannerFor(request, async (old) => {
     requireSameUid(target, configuration, old);
-    return runYielding(applyTo(old, application), verbs.clock);
+    const applied = await runYielding(applyTo(old, application), verbs.clock);
+    // Charts often give a namespace to objects of cluster-scoped kinds.
+    agreeOnNamespace(target, applied.object);
+    return applied;
   });
   for (let race = 0; race < RACES_MAX; race++) {
     const changed = await changeOrAbsent(request, planner);
     if (changed !== 'absent') return answerOf(target, changed);
     if (target.subresource !== undefined) throw notFound(subjectOf(target), name);
+    requireName(name, given);
     try {
       return await createApplied(request, application);
     } catch (error) {

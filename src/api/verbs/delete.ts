@@ -28,15 +28,25 @@ import { listObjects } from './list.ts';
 const GRACE_SECONDS_MAX = 9_223_372_036;
 const ORPHAN = 'orphan';
 const FOREGROUND = 'foregroundDeletion';
-/** Kinds whose delete returns the object rather than a Status, as upstream does. */
+/** Built-in kinds whose delete returns the object rather than a Status, as upstream does. */
 const ANSWERED_WITH_OBJECT: ReadonlySet<string> = new Set([
-  'Pod',
-  'Service',
-  'ServiceAccount',
+  'CSIDriver',
+  'CSINode',
+  'DeviceClass',
+  'DeviceTaintRule',
   'PersistentVolume',
   'PersistentVolumeClaim',
+  'Pod',
   'PodTemplate',
+  'ResourceClaim',
+  'ResourceClaimTemplate',
   'ResourceQuota',
+  'ResourceSlice',
+  'Service',
+  'ServiceAccount',
+  'StorageClass',
+  'VolumeAttachment',
+  'VolumeAttributesClass',
 ]);
 
 type NamespaceSpec = { readonly spec?: { readonly finalizers?: readonly string[] } };
@@ -88,7 +98,10 @@ export function deletionPlanner(request: VerbRequest, options: Deletion): Planne
     // Only metadata changes, unless the kind changes more.
     const before = stored.object as KubeObject;
     const object = prepareDelete === undefined ? withOwnMetadata(before) : cloneJson(before);
-    applyPropagation(object, propagation ?? defaultPropagation(request, old));
+    // The garbage collector ignores Events, so it would never remove its finalizers from one.
+    if (target.kind.custom !== undefined || target.kind.kind !== 'Event') {
+      applyPropagation(object, propagation ?? defaultPropagation(request, old));
+    }
     if (old.metadata.deletionTimestamp === undefined) {
       prepareDelete?.(object, { nowIso: nowIso(verbs.clock) });
     }
@@ -97,8 +110,8 @@ export function deletionPlanner(request: VerbRequest, options: Deletion): Planne
     if (old.metadata.deletionTimestamp === undefined) {
       const { metadata } = object;
       if (metadata.generation !== undefined) metadata.generation = nextCount(metadata.generation);
-      markNamespace(target.kind, object);
     }
+    markNamespace(target.kind, object);
     if (graceSeconds === 0 && !hasFinalizers(target.kind, object)) {
       // A kind without a grace period is removed without setting deletionTimestamp.
       const isMarked = target.kind.gracePeriodSeconds !== undefined;
@@ -120,7 +133,7 @@ const withOwnMetadata = (object: KubeObject): KubeObject => ({
 function deletionAnswer(target: Target, options: DeleteOptions, changed: Changed): ObjectAnswer {
   const { kind } = target;
   const { item, removed } = changed;
-  if (!removed || ANSWERED_WITH_OBJECT.has(kind.kind)) {
+  if (!removed || (kind.custom === undefined && ANSWERED_WITH_OBJECT.has(kind.kind))) {
     const waits = !removed && options.orphanDependents === false;
     return { code: waits ? 202 : 200, bytes: bytesOf(target, item), item };
   }
@@ -238,11 +251,12 @@ function markDeleting(object: KubeObject, graceSeconds: number, verbs: ApiContex
   metadata.deletionGracePeriodSeconds = graceSeconds;
 }
 
-/** Sets a namespace's phase to Terminating. */
+/** Sets a namespace's phase to Terminating. A namespace has no grace period, not even zero. */
 function markNamespace(kind: ResourceKind, object: KubeObject): void {
   if (kind.kind !== 'Namespace' || kind.group !== '') return;
   const namespace = object as KubeObject & { status?: { phase?: string } };
   namespace.status = { ...namespace.status, phase: 'Terminating' };
+  delete namespace.metadata.deletionGracePeriodSeconds;
 }
 
 function later(iso: string, seconds: number): string {

@@ -13,6 +13,7 @@ import { namespacePrefix } from '../../store/keys.ts';
 import type { StoredObject } from '../../store/types.ts';
 import { admitOwn } from '../admission/chain.ts';
 import type { VerbRequest } from '../admission/types.ts';
+import { dryRunOfDelete } from '../http/write-options.ts';
 import { decodeTyped } from '../objects/body.ts';
 import type { ApiContext } from '../objects/context.ts';
 import { nowIso } from '../objects/context.ts';
@@ -38,7 +39,7 @@ export async function createEviction(request: VerbRequest, body: unknown): Promi
   await admitOwn(request, { operation: 'create', own, object: eviction });
   const options = optionsOf(eviction);
   const { subresource: _eviction, ...pod } = target;
-  const dryRun = request.context.dryRun === true || asksForDryRun(eviction);
+  const dryRun = asksForDryRun(eviction) || request.context.dryRun === true;
   const podRequest = { ...request, context: { ...request.context, dryRun }, target: pod };
   const deletion = deletionPlanner(podRequest, {
     ...options,
@@ -92,7 +93,7 @@ function optionsOf({ deleteOptions }: Eviction): DeleteOptions {
  */
 function asksForDryRun({ deleteOptions }: Eviction): boolean {
   const asked = isRecord(deleteOptions) ? deleteOptions['dryRun'] : undefined;
-  return Array.isArray(asked) && asked.length > 0;
+  return Array.isArray(asked) && dryRunOfDelete(asked);
 }
 
 function versionOf({ apiVersion = '' }: Eviction): string {

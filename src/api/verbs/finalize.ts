@@ -15,7 +15,7 @@ import { requiredName } from '../objects/keys.ts';
 import { methodNotSupported, subjectOf } from '../status.ts';
 import type { ObjectAnswer } from '../types.ts';
 import { changeObject } from './change.ts';
-import { agreeOnName } from './create.ts';
+import { requireName } from './create.ts';
 import { isRemovable } from './delete.ts';
 import { answerOf, checkPreconditions, planAfterValidation } from './update.ts';
 import { refuseChange } from './validate.ts';
@@ -32,7 +32,7 @@ export async function finalizeNamespace(
     throw methodNotSupported(subjectOf(target), 'update of finalize');
   }
   const wanted = decodeObject(request, body) as Namespace;
-  agreeOnName(requiredName(target), wanted);
+  requireName(requiredName(target), wanted);
   const changed = await changeObject(request, async (old) => {
     checkPreconditions(target, wanted, old);
     const object = cloneJson(old) as Namespace;

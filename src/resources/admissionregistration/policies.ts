@@ -1,6 +1,7 @@
 /** Admission policies, which validate or mutate writes with CEL, and their bindings. */
 
 import { AGE_COLUMN, ageCell, column, NAME_COLUMN } from '../common/columns.ts';
+import { validateConditions } from '../common/conditions-validation.ts';
 import { declareKind, PLAIN } from '../common/declare-kind.ts';
 import { formatLabelSelector } from '../common/labels.ts';
 import { olderVersion } from '../common/older-version.ts';
@@ -46,6 +47,7 @@ export const validatingPolicyKind = declareKind<ValidatingAdmissionPolicy>({
     policy.status = {};
   },
   validate: validateValidatingPolicy,
+  validateStatusUpdate: ({ status }) => validateConditions(status?.conditions, 'status.conditions'),
   columns: [
     NAME_COLUMN,
     column('Validations', 'Number of rules.', 'integer'),

@@ -74,7 +74,7 @@ export const statefulSetKind = declareKind<StatefulSet>({
     }),
     legacyVersion<StatefulSet>('StatefulSet', 'apps', 'v1beta2', { since: 'v1.9' }),
   ],
-  ...specAndStatus<StatefulSet>(() => ({ replicas: 0 })),
+  ...specAndStatus<StatefulSet>(() => ({ replicas: 0, availableReplicas: 0 })),
   scale: replicaScale<StatefulSet>(({ spec }) => formatLabelSelector(spec.selector)),
   nameRule: 'dns-label',
   defaults: (statefulSet) => {

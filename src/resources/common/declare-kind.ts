@@ -88,6 +88,7 @@ export function validatorsOf<T extends KubeObject>(
     validateStatusUpdate: (object, old) => [
       ...validateObjectMetaUpdate(object.metadata, old.metadata),
       ...validateObjectMeta(object.metadata, declaration),
+      ...(plainFinalizers ? [] : validateAddedFinalizers(object.metadata, old.metadata)),
       ...(declaration.validateStatusUpdate?.(object, old) ?? []),
     ],
   };

@@ -8,10 +8,10 @@
 import { base64Problem, canonicalBase64 } from '../../lib/base64.ts';
 import { INT64_MAX, INT64_MIN, isJsonNumber } from '../../lib/exact-json.ts';
 import { isRecord } from '../../lib/is-record.ts';
-import { isoSeconds } from '../../lib/iso-seconds.ts';
 import type { StructureProblem } from '../schema-types.ts';
+import { parseGoTime, repairedTime, type TimeType, ZERO_TIMES } from './go-time.ts';
 import { INEFFECTIVE_FIELDS, type Ineffective } from './ineffective-fields.ts';
-import { isPointer, isZero, keepsZero } from './pointers.ts';
+import { isAlwaysWritten, isPointer, isZero, keepsZero } from './pointers.ts';
 import { canonicalQuantity, QUANTITY_SYNTAX_MESSAGE } from './quantity.ts';
 import { type FieldSchema, typeSchema } from './schema.ts';
 import { INT32_MAX } from './values-validation.ts';
@@ -19,7 +19,7 @@ import { INT32_MAX } from './values-validation.ts';
 export type StructureOptions = {
   /** Whether unknown fields are dropped: `keep` does not modify the object. Default `drop`. */
   readonly onUnknown?: 'keep' | 'drop';
-  /** Receives a warning for each field that is set and that Skein does not obey. */
+  /** Receives a warning for each field that is set and that Skein does not obey, or corrects. */
   readonly warn?: (text: string) => void;
 };
 
@@ -29,7 +29,8 @@ export type StructureOptions = {
  */
 const PROBLEMS_MAX = 20;
 
-const TIME = /^\d{4}-\d{2}-\d{2}[Tt]\d{2}:\d{2}:\d{2}(\.\d+)?([Zz]|[+-]\d{2}:\d{2})$/;
+/** Go reads a quantity without digits, such as `.` or `Gi`, as zero. */
+const NO_DIGITS = /^\s*[+-]?\.?([numkMGTPE]|[KMGT]i|[eE][+-]?\d)?\s*$/;
 const INT32_MIN = -(2 ** 31);
 /**
  * 2^63, which is what JavaScript clients and earlier releases round the largest int64 to. Go cannot
@@ -40,7 +41,10 @@ const INT64_END = 2 ** 63;
 type Compiled = {
   readonly name: string;
   readonly fields: ReadonlyMap<string, FieldSchema & { readonly ineffective?: Ineffective }>;
-  /** Required fields that get their zero value if a client omits them, as in a Go struct. */
+  /**
+   * Fields that get their zero value if a client omits them, as in a Go struct: the required ones,
+   * and the counts of a status that Go always writes.
+   */
   readonly filled: readonly (readonly [field: string, schema: FieldSchema])[];
   /** Fields with `omitempty` semantics: a zero value is dropped, as from a Go struct. */
   readonly silent: ReadonlySet<string>;
@@ -67,7 +71,7 @@ const PLAIN_TYPES: ReadonlySet<FieldSchema['type']> = new Set([
 ]);
 
 /** Go omits an empty field of these types, unless the field is required. */
-const CONTAINER_TYPES: ReadonlySet<FieldSchema['type']> = new Set(['array', 'map']);
+const CONTAINER_TYPES: ReadonlySet<FieldSchema['type']> = new Set(['array', 'map', 'bytes']);
 
 const compiledTypes = new Map<string, Compiled>();
 
@@ -134,6 +138,8 @@ class Walk {
           this.#warn?.(`${join(at, key)}: ${ineffective.why}`);
         }
         if (this.#normalize && type.silent.has(key) && isNothing(value)) delete object[key];
+        if (this.#normalize && isTime(field.type) && ZERO_TIMES.has(object[key]))
+          delete object[key];
       }
       if (this.#types >= PROBLEMS_MAX) return;
     }
@@ -205,7 +211,8 @@ class Walk {
       if (items[index] === null) {
         // A null item decodes to the zero value.
         if (this.#normalize) items[index] = zeroOf(field);
-        continue;
+        // The zero value of a structure still needs its required fields.
+        if (!this.#normalize || field.type !== 'object') continue;
       }
       this.#value(items, index, field, { owner, path: `${path}[${index}]` });
       if (this.#types >= PROBLEMS_MAX) return;
@@ -228,33 +235,53 @@ class Walk {
     }
   }
 
-  /** Strings with a grammar (times, bytes), and quantities, which may also be numbers. */
+  /** Strings with a grammar. A quantity may also be a number, and bytes a list of numbers. */
   #text(holder: Holder, key: string | number, field: FieldSchema, position: Position): void {
     const value = (holder as Record<string | number, unknown>)[key];
-    if (field.type === 'quantity') {
-      const known = typeof value === 'string' || isJsonNumber(value);
-      const canonical = known ? canonicalQuantity(String(value)) : undefined;
-      if (canonical === undefined) this.addType(position.path, QUANTITY_SYNTAX_MESSAGE);
-      else if (this.#normalize) (holder as Record<string | number, unknown>)[key] = canonical;
-      return;
+    let canonical: string | undefined;
+    if (field.type === 'quantity') canonical = this.#quantity(value, position);
+    else if (field.type === 'bytes') canonical = this.#bytes(value, field, position);
+    else if (typeof value !== 'string') this.#mismatch(value, field, position);
+    else if (isTime(field.type)) canonical = this.#time(value, field.type, position);
+    if (this.#normalize && canonical !== undefined) {
+      (holder as Record<string | number, unknown>)[key] = canonical;
     }
-    if (typeof value !== 'string') {
-      this.#mismatch(value, field, position);
-      return;
-    }
-    if (field.type === 'bytes') {
+  }
+
+  #quantity(value: unknown, { path }: Position): string | undefined {
+    const text = typeof value === 'string' || isJsonNumber(value) ? String(value) : '';
+    const canonical = canonicalQuantity(text);
+    if (canonical !== undefined) return canonical;
+    if (text.trim() !== '' && NO_DIGITS.test(text)) return '0';
+    this.addType(path, QUANTITY_SYNTAX_MESSAGE);
+    return undefined;
+  }
+
+  #bytes(value: unknown, field: FieldSchema, position: Position): string | undefined {
+    if (typeof value === 'string') {
       const problem = base64Problem(value);
-      if (problem !== undefined) this.addType(position.path, problem);
-      else if (this.#normalize) {
-        (holder as Record<string | number, unknown>)[key] = canonicalBase64(value);
-      }
-      return;
+      if (problem === undefined) return canonicalBase64(value);
+      this.addType(position.path, problem);
+    } else if (Array.isArray(value)) {
+      const wrong = value.findIndex((item) => item !== null && !isByte(item));
+      if (wrong === -1) return Buffer.from(value).toString('base64');
+      this.#mismatch(value[wrong], { type: 'integer', format: 'uint8' }, position);
+    } else {
+      this.#mismatch(value, field, position);
     }
-    if (value !== '' && (!TIME.test(value) || Number.isNaN(Date.parse(value)))) {
-      this.addType(position.path, timeFault(value, field.type));
-    } else if (this.#normalize) {
-      (holder as Record<string | number, unknown>)[key] = canonicalTime(value, field.type);
+    return undefined;
+  }
+
+  #time(value: string, type: TimeType, { path }: Position): string | undefined {
+    const parsed = parseGoTime(value, type);
+    if ('text' in parsed) return parsed.text;
+    const repaired = repairedTime(value, type);
+    if (repaired === undefined) this.addType(path, parsed.fault);
+    else {
+      const meaning = ZERO_TIMES.has(repaired) ? 'not set' : repaired;
+      this.#warn?.(`${path}: ${JSON.stringify(value)} is not a valid time; read as ${meaning}`);
     }
+    return repaired;
   }
 
   #mismatch(value: unknown, field: FieldSchema, { owner, path }: Position): void {
@@ -267,33 +294,10 @@ class Walk {
   }
 }
 
-/** The parts of a time in order, with the names that Go's layouts have for them. */
-const TIME_PARTS: readonly (readonly [name: string, pattern: RegExp])[] = [
-  ['2006', /^\d{4}/],
-  ['-', /^-/],
-  ['01', /^\d\d/],
-  ['-', /^-/],
-  ['02', /^\d\d/],
-  ['T', /^T/],
-  ['15', /^\d\d/],
-  [':', /^:/],
-  ['04', /^\d\d/],
-  [':', /^:/],
-  ['05', /^\d\d(\.\d+)?/],
-  ['Z07:00', /^(Z|[+-]\d\d:\d\d)$/],
-];
+const isTime = (type: FieldSchema['type']): type is TimeType =>
+  type === 'time' || type === 'micro-time';
 
-function timeFault(value: string, type: FieldSchema['type']): string {
-  const fraction = type === 'time' ? '' : '.000000';
-  const what = `parsing time ${JSON.stringify(value)} as "2006-01-02T15:04:05${fraction}Z07:00"`;
-  let rest = value;
-  for (const [name, pattern] of TIME_PARTS) {
-    const found = pattern.exec(rest);
-    if (found === null) return `${what}: cannot parse ${JSON.stringify(rest)} as "${name}"`;
-    rest = rest.slice(found[0].length);
-  }
-  return `parsing time ${JSON.stringify(value)}: day out of range`;
-}
+const isByte = (value: unknown): boolean => typeof value === 'number' && value === (value & 0xff);
 
 function compiledSchema(schemaName: string): Compiled {
   const known = compiledTypes.get(schemaName);
@@ -307,7 +311,9 @@ function compiledSchema(schemaName: string): Compiled {
   );
   const filled = [...fields].filter(
     ([name, { required, type }]) =>
-      required && FILLED_TYPES.has(type) && !isPointer(schemaName, name),
+      (required || (typeName.endsWith('Status') && isAlwaysWritten(schemaName, name))) &&
+      FILLED_TYPES.has(type) &&
+      !isPointer(schemaName, name),
   );
   const silent = [...fields].flatMap(([name, { type }]) => {
     const canBeZero = PLAIN_TYPES.has(type) || CONTAINER_TYPES.has(type);
@@ -401,17 +407,4 @@ function zeroOf(field: FieldSchema): unknown {
     default:
       return '';
   }
-}
-
-/** Times are stored in UTC with whole seconds, micro-times with six digits. */
-function canonicalTime(value: string, type: string): string {
-  if (value === '') return value;
-  if (type === 'time') {
-    // Fast path: the value is canonical already.
-    if (value.length === 20 && value.endsWith('Z')) return value;
-    return isoSeconds(Date.parse(value));
-  }
-  if (value.length === 27 && value.endsWith('Z')) return value;
-  const digits = /\.(\d+)/.exec(value)?.[1] ?? '';
-  return `${new Date(value).toISOString().slice(0, 19)}.${digits.padEnd(6, '0').slice(0, 6)}Z`;
 }

@@ -25,14 +25,18 @@ export function mergeTypeOf(version: {
   return version.mergeType ?? structure(version.schema);
 }
 
-/**
- * The merge type of a generated type. Its fields are resolved on first use, since types may be
- * recursive.
- */
+/** The merge type of a generated type. */
 function structure(name: string): MergeType {
   const known = structures.get(name);
   if (known !== undefined) return known;
-  const { fields, map } = typeSchema(name);
+  const made = typeSchema(name).map === 'atomic' ? LEAF : byFields(name);
+  structures.set(name, made);
+  return made;
+}
+
+/** The fields are resolved on first use, since types may be recursive. */
+function byFields(name: string): MergeType {
+  const { fields } = typeSchema(name);
   const types = new Map<string, MergeType>();
   const field = (key: string): MergeType | undefined => {
     const found = types.get(key);
@@ -41,9 +45,7 @@ function structure(name: string): MergeType {
     types.set(key, type);
     return type;
   };
-  const made: MergeType = map === 'atomic' ? LEAF : { shape: 'object', field };
-  structures.set(name, made);
-  return made;
+  return { shape: 'object', field };
 }
 
 function typeOfField(field: FieldSchema | undefined): MergeType {
@@ -51,7 +53,8 @@ function typeOfField(field: FieldSchema | undefined): MergeType {
   if (field.map === 'atomic') return LEAF;
   switch (field.type) {
     case 'object':
-      return field.ref === undefined ? OPEN : structure(field.ref);
+      if (field.ref === undefined) return OPEN;
+      return field.map === 'granular' ? byFields(field.ref) : structure(field.ref);
     case 'map':
       return { shape: 'object', field: () => undefined, others: typeOfField(field.values) };
     case 'array':

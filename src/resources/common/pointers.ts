@@ -77,6 +77,7 @@ const ALWAYS_WRITTEN: ReadonlySet<string> = new Set([
   'Event.reportingComponent',
   'Event.reportingInstance',
   'NodeRuntimeHandler.name',
+  'NodeRuntimeHandler.name',
   'PodDisruptionBudgetStatus.currentHealthy',
   'PodDisruptionBudgetStatus.desiredHealthy',
   'PodDisruptionBudgetStatus.disruptionsAllowed',
@@ -87,13 +88,17 @@ const ALWAYS_WRITTEN: ReadonlySet<string> = new Set([
   'StatefulSetStatus.availableReplicas',
 ]);
 
+/** True if Go writes this field even when it is zero, though the schema does not require it. */
+export function isAlwaysWritten(type: string, field: string): boolean {
+  return ALWAYS_WRITTEN.has(`${type.split('.').at(-1)}.${field}`);
+}
+
 /**
  * True if a zero in this field is kept: the field is a pointer, or always written. `type` is the
  * published name.
  */
 export function keepsZero(type: string, field: string): boolean {
-  if (isPointer(type, field) || ALWAYS_WRITTEN.has(`${type.split('.').at(-1)}.${field}`))
-    return true;
+  if (isPointer(type, field) || isAlwaysWritten(type, field)) return true;
   return schemaTable()[type]?.fields[field]?.required === true;
 }
 

@@ -39,7 +39,7 @@ export type FieldSchema = {
   /** Server-side apply: `atomic`, `set` or `map`. */
   list?: string;
   listKeys?: string[];
-  /** Server-side apply: `atomic` for objects and maps that are owned whole. */
+  /** Server-side apply: `atomic` if it is owned whole; `granular` overrides an atomic type. */
   map?: string;
 };
 

@@ -26,16 +26,18 @@ export function customScale(paths: CustomResourceSubresourceScale): ScaleDeclara
   };
 }
 
-/** Validates the replicas at `specReplicasPath`, which must fit into a Scale. */
+/** Validates the replicas in spec and status, which must fit into a Scale. */
 export function replicaErrors(
-  { specReplicasPath }: CustomResourceSubresourceScale,
+  { specReplicasPath, statusReplicasPath }: CustomResourceSubresourceScale,
   object: KubeObject,
 ): FieldError[] {
-  const found = firstAt(object, parseJsonPath(specReplicasPath) ?? []);
-  if (!isJsonNumber(found)) return [];
-  if (found < 0) return [invalid(specReplicasPath, found, 'should be a non-negative integer')];
-  if (found <= INT32_MAX) return [];
-  return [invalid(specReplicasPath, found, `should be less than or equal to ${INT32_MAX}`)];
+  return [specReplicasPath, statusReplicasPath].flatMap((path) => {
+    const found = firstAt(object, parseJsonPath(path) ?? []);
+    if (!isJsonNumber(found)) return [];
+    if (found < 0) return [invalid(path, found, 'should be a non-negative integer')];
+    if (found <= INT32_MAX) return [];
+    return [invalid(path, found, `should be less than or equal to ${INT32_MAX}`)];
+  });
 }
 
 function setAt(object: Json, names: readonly string[] = [], value: unknown): void {

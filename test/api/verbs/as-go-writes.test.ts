@@ -2,7 +2,7 @@
 
 import t from 'tap';
 import { certificateRequest } from '../../support/certificate-request.ts';
-import { failing, type Loose, pod, setUp } from './harness.ts';
+import { failing, type Loose, parse, pod, setUp } from './harness.ts';
 
 t.test('create: lists and maps without members are left out, objects are not', async (t) => {
   const api = await setUp();
@@ -100,4 +100,39 @@ t.test('signing requests of v1beta1: the signer follows from what is asked for',
     const made = await api.create(resource, undefined, { metadata: { name }, spec });
     t.equal(made.spec.signerName, `kubernetes.io/${signer}`);
   }
+});
+
+t.test('create: times that earlier releases stored are corrected, with a warning', async (t) => {
+  const api = await setUp();
+  const cases = [
+    ['2021-02-30T00:00:00.000001Z', '2021-03-02T00:00:00.000001Z'],
+    ['2020-01-02t24:00:00.000000Z', '2020-01-03T00:00:00.000000Z'],
+    ['', undefined],
+  ] as const;
+  const leases = api.target('coordination.k8s.io/leases', 'default');
+  const create = (renewTime: string, context = api.context({ dryRun: true })) =>
+    api.verbs.create(context, leases, { metadata: { name: 'a' }, spec: { renewTime } });
+  for (const [given, stored] of cases) {
+    const context = api.context({ dryRun: true });
+    t.equal(parse(await create(given, context)).spec.renewTime, stored);
+    t.strictSame(context.warnings, [
+      `spec.renewTime: "${given}" is not a valid time; read as ${stored ?? 'not set'}`,
+    ]);
+  }
+  const beyond = await failing(create('9999-12-31T23:59:59.000000-01:00'));
+  t.match(beyond.message, /year out of range$/, 'no client in Go could read the year 10000');
+});
+
+t.test('apply: a wrong type is refused in the part that is not written, too', async (t) => {
+  const api = await setUp();
+  const body = { ...pod('a'), apiVersion: 'v1', kind: 'Pod', status: { phase: 1 } };
+  const context = api.context({ fieldManager: 'one' });
+  const apply = (isManifest: boolean) =>
+    api.verbs.patch(context, api.target('pods', 'default', 'a'), {
+      type: 'apply',
+      body,
+      isManifest,
+    });
+  t.match(await failing(apply(false)), { code: 400, message: /\.status\.phase: json: cannot/ });
+  t.equal((await apply(true)).code, 201, "but not in one of Skein's own manifests");
 });
