@@ -7,7 +7,7 @@
 export type Change = { readonly pointer: string; readonly value?: unknown };
 
 /** A part of an OpenAPI v2 document. */
-type Schema = {
+export type Schema = {
   readonly $ref?: string;
   readonly type?: string;
   readonly format?: string;
@@ -15,6 +15,9 @@ type Schema = {
   readonly items?: Schema;
   readonly properties?: Readonly<Record<string, Schema>>;
   readonly additionalProperties?: Schema;
+  readonly required?: readonly string[];
+  readonly 'x-kubernetes-int-or-string'?: boolean;
+  readonly 'x-kubernetes-patch-merge-key'?: string;
   readonly 'x-kubernetes-group-version-kind'?: readonly {
     readonly group: string;
     readonly version: string;
@@ -44,14 +47,34 @@ export function* changesOf(
   object: Json,
   options: WalkOptions,
 ): Generator<Change> {
-  const { apiVersion, kind } = object;
-  const root = Object.values(definitions).find((definition) =>
-    definition['x-kubernetes-group-version-kind']?.some(
-      (of) => of.kind === kind && [of.group, of.version].filter(Boolean).join('/') === apiVersion,
-    ),
-  );
-  if (root === undefined) throw new Error(`no schema for ${apiVersion} ${kind}`);
+  const root = schemaOf(definitions, object);
+  if (root === undefined)
+    throw new Error(`no schema for ${object['apiVersion']} ${object['kind']}`);
   yield* new Walk(definitions, options).around(root, object, '');
+}
+
+const kindsOf = new WeakMap<Definitions, ReadonlyMap<string, Schema>>();
+
+/** The schema of an object's apiVersion and kind. */
+export function schemaOf(definitions: Definitions, { apiVersion, kind }: Json): Schema | undefined {
+  const kinds =
+    kindsOf.get(definitions) ??
+    new Map(
+      Object.values(definitions).flatMap((schema) =>
+        (schema['x-kubernetes-group-version-kind'] ?? []).map(
+          (of) =>
+            [`${[of.group, of.version].filter(Boolean).join('/')} ${of.kind}`, schema] as const,
+        ),
+      ),
+    );
+  kindsOf.set(definitions, kinds);
+  return kinds.get(`${apiVersion} ${kind}`);
+}
+
+/** The schema that a reference names; any other schema itself. */
+export function resolved(definitions: Definitions, schema: Schema): Schema {
+  const name = schema.$ref?.split('/').at(-1);
+  return name === undefined ? schema : (definitions[name] ?? {});
 }
 
 class Walk {
@@ -65,7 +88,7 @@ class Walk {
 
   /** Changes of existing fields. */
   *around(schema: Schema, value: unknown, pointer: string): Generator<Change> {
-    const { properties, items, additionalProperties } = this.#resolved(schema);
+    const { properties, items, additionalProperties } = resolved(this.#definitions, schema);
     if (Array.isArray(value) && items !== undefined) {
       yield { pointer: `${pointer}/${value.length}`, value: value[0] };
       yield* this.around(items, value[0], `${pointer}/0`);
@@ -96,8 +119,10 @@ class Walk {
   }
 
   *#values(schema: Schema, pointer: string, depth: number): Generator<unknown> {
-    const { type, format, items, properties, additionalProperties, ...rest } =
-      this.#resolved(schema);
+    const { type, format, items, properties, additionalProperties, ...rest } = resolved(
+      this.#definitions,
+      schema,
+    );
     const name = schema.$ref?.split('.').at(-1) ?? '';
     if (name === 'Quantity') yield* QUANTITIES;
     else if (name === 'IntOrString') yield* PORTS;
@@ -126,16 +151,11 @@ class Walk {
       }
     }
   }
-
-  #resolved(schema: Schema): Schema {
-    const name = schema.$ref?.split('/').at(-1);
-    return name === undefined ? schema : (this.#definitions[name] ?? {});
-  }
 }
 
 const isObject = (value: unknown): value is Json =>
   typeof value === 'object' && value !== null && !Array.isArray(value);
-const escaped = (name: string): string => name.replaceAll('~', '~0').replaceAll('/', '~1');
+export const escaped = (name: string): string => name.replaceAll('~', '~0').replaceAll('/', '~1');
 
 /** The object with the change made; the object itself stays. */
 export function changed<T extends object>(object: T, { pointer, value }: Change): T {

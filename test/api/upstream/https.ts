@@ -2,6 +2,7 @@
 
 import { type Agent, request } from 'node:https';
 import { text } from 'node:stream/consumers';
+import type { Harness } from '../http/harness.ts';
 import type { Ask } from './exchange.ts';
 import type { Send } from './play.ts';
 
@@ -23,6 +24,15 @@ export function sendOver(
         .end(body);
     });
 }
+
+/** Sends requests as they are to a test's own server. */
+export const sendTo =
+  (server: Harness): Send =>
+  async ({ path, ...request }) => {
+    const response = await server.open(path, request);
+    const { statusCode: code = 0, headers } = response;
+    return { code, headers, text: await text(response) };
+  };
 
 /** Asks JSON for JSON. */
 export function askOver(

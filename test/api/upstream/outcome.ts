@@ -4,6 +4,7 @@
  */
 
 import { isDeepStrictEqual } from 'node:util';
+import { parseJson } from '../../../src/lib/exact-json.ts';
 
 export type Sent = Readonly<Record<string, unknown>>;
 // biome-ignore lint/suspicious/noExplicitAny: answers are whatever the server says
@@ -82,8 +83,8 @@ const LONGEST = 400;
 const oneLine = (text: string): string =>
   text.replaceAll('\n', '\\n').replaceAll('\t', '\\t').slice(0, LONGEST);
 
-/** An object without generated and empty values. */
-export function tidy(object: Sent): unknown {
+/** An object without generated values, and without empty ones unless `keepsEmpty`. */
+export function tidy(object: Sent, keepsEmpty = false): unknown {
   const metadata = { ...(object['metadata'] as object) } as Record<string, unknown>;
   for (const field of OWN_METADATA) delete metadata[field];
   const rest = { ...object, metadata };
@@ -92,7 +93,8 @@ export function tidy(object: Sent): unknown {
     for (const field of DECIDED_LATER) delete status[field];
     Object.assign(rest, { status });
   }
-  return plain(JSON.parse(without(OWN_VALUES, JSON.stringify(rest))));
+  const value = parseJson(without(OWN_VALUES, JSON.stringify(rest)));
+  return keepsEmpty ? value : plain(value);
 }
 
 const without = (own: typeof OWN_VALUES, text: string): string =>

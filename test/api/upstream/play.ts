@@ -4,6 +4,7 @@
  */
 
 import { setTimeout } from 'node:timers/promises';
+import { parseJson } from '../../../src/lib/exact-json.ts';
 import { tidy } from './outcome.ts';
 import type { Scenario, Step } from './scenarios.ts';
 
@@ -36,10 +37,13 @@ const AWAIT_MS = 100;
 /** Headers that clients act upon. */
 const HEADERS = ['warning', 'retry-after', 'allow'];
 
+const TIME = /\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(\.\d+)?Z/g;
+/** A time this close to the present comes from the server's clock. */
+const PRESENT_MS = 7 * 24 * 3600 * 1000;
+
 /** Text that varies between runs, or names Go's source files and etcd's keys. */
 const OWN_TEXTS: readonly (readonly [RegExp, string])[] = [
   [/[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}/g, '(uid)'],
-  [/\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(\.\d+)?Z/g, '(time)'],
   [/"continue":"[^"]*"/g, '"continue":"(token)"'],
   [/"token":"[^"]*"/g, '"token":"(token)"'],
   [/https:\/\/kubernetes\.default\.svc(\.cluster\.local)?/g, '(issuer)'],
@@ -59,7 +63,7 @@ const OWN_TEXTS: readonly (readonly [RegExp, string])[] = [
 const LISTED_CHANGES = /\n(@@| {2}[\w.[\]]+: ).*/s;
 
 /** The responses, one line per step; the scenario's objects are deleted when this resolves. */
-export async function play(send: Send, { steps }: Scenario): Promise<readonly string[]> {
+export async function play(send: Send, { steps, isExact }: Scenario): Promise<readonly string[]> {
   const lines: string[] = [];
   const answers: unknown[] = [];
   const created = new Set<string>();
@@ -69,7 +73,7 @@ export async function play(send: Send, { steps }: Scenario): Promise<readonly st
     const body = bodyOf(received.text);
     answers.push(body);
     if (received.code === 201) created.add(placeOf(request, body));
-    lines.push(lineOf(received, body));
+    lines.push(lineOf(received, body, isExact));
   }
   for (const path of [...created].reverse()) await remove(send, path);
   return lines;
@@ -119,7 +123,7 @@ function absolute(path: string): string {
 
 function bodyOf(text: string): unknown {
   try {
-    return JSON.parse(text);
+    return parseJson(text);
   } catch {
     const lines = text.trimEnd().split('\n');
     return lines.every((line) => line.startsWith('{'))
@@ -138,17 +142,21 @@ async function remove(send: Send, path: string): Promise<void> {
   const headers = { 'content-type': PATCHES['merge'] ?? '' };
   const body = JSON.stringify({ metadata: { finalizers: null } });
   await send({ method: 'PATCH', path, headers, body });
-  await send({ method: 'DELETE', path: `${path}?gracePeriodSeconds=0`, headers: {} });
+  // By default a Job would get the finalizer `orphan`, and stay.
+  const query = 'gracePeriodSeconds=0&propagationPolicy=Background';
+  await send({ method: 'DELETE', path: `${path}?${query}`, headers: {} });
 }
 
-function lineOf({ code, headers }: Received, body: unknown): string {
+function lineOf({ code, headers }: Received, body: unknown, isExact: boolean): string {
   const said = HEADERS.filter((name) => headers[name] !== undefined).map((name) => [
     name,
     headers[name],
   ]);
-  let line = `${code} ${JSON.stringify({ ...Object.fromEntries(said), body: sorted(shown(body)) })}`;
+  let line = `${code} ${JSON.stringify({ ...Object.fromEntries(said), body: sorted(shown(body, isExact)) })}`;
   for (const [own, name] of OWN_TEXTS) line = line.replaceAll(own, name);
-  return line;
+  return line.replaceAll(TIME, (time) =>
+    isExact && Math.abs(Date.parse(time) - Date.now()) > PRESENT_MS ? time : '(time)',
+  );
 }
 
 /**
@@ -156,16 +164,20 @@ function lineOf({ code, headers }: Received, body: unknown): string {
  * of updates, where Skein records less (src/api/apply/README.md); conflicts show ownership where it
  * matters.
  */
-function shown(body: unknown): unknown {
-  if (Array.isArray(body)) return body.map(shown);
+function shown(body: unknown, isExact: boolean): unknown {
+  if (Array.isArray(body)) return body.map((one) => shown(one, isExact));
   if (!isRecord(body)) return body;
   const { kind, type, object, items, ...rest } = body;
   if (kind === 'Status') return shownStatus(rest);
-  if (isRecord(object)) return { type, object: shown(object) };
+  if (isRecord(object)) return { type, object: shown(object, isExact) };
   if (Array.isArray(items)) {
-    return { kind, ...(tidy(rest) as object), items: items.map((item) => itemOf(shown(item))) };
+    return {
+      kind,
+      ...(tidy(rest) as object),
+      items: items.map((item) => itemOf(shown(item, isExact))),
+    };
   }
-  const { metadata, ...others } = tidy(body) as { metadata?: Record<string, unknown> };
+  const { metadata, ...others } = tidy(body, isExact) as { metadata?: Record<string, unknown> };
   if (metadata === undefined) return others;
   const { generateName, name } = metadata;
   const { managedFields = [] } = body['metadata'] as { managedFields?: readonly Owner[] };

@@ -4,18 +4,22 @@
  * test/api/upstream/scenarios.slow.test.ts
  */
 
-import { text } from 'node:stream/consumers';
-import { isDeepStrictEqual } from 'node:util';
 import t from 'tap';
 import { startServer } from '../http/harness.ts';
-import { NAMESPACE, play, type Send } from './play.ts';
-import { readAnswers, type Scenario, type Step, scenariosOf, topics } from './scenarios.ts';
+import { differencesOf, reportOf } from './differences.ts';
+import { sendTo } from './https.ts';
+import { NAMESPACE, play } from './play.ts';
+import { readAnswers, type Scenario, scenariosOf, topics } from './scenarios.ts';
 
 const wanted = process.env['TOPICS']?.split(',');
 const only = new RegExp(process.env['ONLY'] ?? '');
 
 /** Intended differences, with their reasons. */
 const KNOWN: readonly { readonly text: RegExp; readonly why: string }[] = [
+  {
+    text: /^.*(\n +\/\S+:\n +upstream: (null|\{\})\n +Skein: +undefined)+$/,
+    why: 'Go writes null, or an empty structure, where Skein leaves the field out',
+  },
   {
     text: /^.*\n +\/warning:\n.*\n.*dropped, since Skein does not support.*$/,
     why: 'Kubernetes 1.34 drops these fields of DRA without a warning',
@@ -33,11 +37,7 @@ const KNOWN: readonly { readonly text: RegExp; readonly why: string }[] = [
 t.test('upstream: sequences of requests', async (t) => {
   const server = await startServer(t);
   await server.createNamespace(NAMESPACE);
-  const send: Send = async ({ path, ...request }) => {
-    const response = await server.open(path, request);
-    const { statusCode: code = 0, headers } = response;
-    return { code, headers, text: await text(response) };
-  };
+  const send = sendTo(server);
   for (const topic of topics()) {
     if (wanted?.includes(topic) === false) continue;
     const recorded = readAnswers(topic);
@@ -61,48 +61,7 @@ function differences(
   found: readonly string[],
 ): readonly string[] {
   return steps.flatMap((step, index) => {
-    const [theirs, ours] = [asFaultOfClient(recorded[index] ?? ''), found[index] ?? ''];
-    if (theirs === ours) return [];
-    const places =
-      isRefusal(theirs) || isRefusal(ours)
-        ? [`upstream: ${theirs}`, `Skein:    ${ours}`]
-        : placesOf(answerIn(theirs), answerIn(ours), '');
-    return [[`${index + 1} ${textOf(step)}`, ...places].join('\n    ')];
+    const unlike = differencesOf(recorded[index] ?? '', found[index] ?? '');
+    return unlike.length === 0 ? [] : [reportOf(index, step, unlike)];
   });
 }
-
-/**
- * Upstream returns 500 for some invalid requests. Skein returns a client error with the same
- * message.
- */
-const asFaultOfClient = (line: string): string =>
-  line.startsWith('500 ') && !line.includes('"reason":')
-    ? `400${line.slice(3, -2)},"reason":"BadRequest"}}`
-    : line;
-
-/** The places where two values differ, with upstream's and Skein's. */
-function placesOf(theirs: unknown, ours: unknown, place: string): readonly string[] {
-  if (isDeepStrictEqual(theirs, ours)) return [];
-  if (!isRecord(theirs) || !isRecord(ours)) {
-    return [
-      `${place}:`,
-      `  upstream: ${JSON.stringify(theirs)}`,
-      `  Skein:    ${JSON.stringify(ours)}`,
-    ];
-  }
-  const names = new Set([...Object.keys(theirs), ...Object.keys(ours)]);
-  return [...names].flatMap((name) => placesOf(theirs[name], ours[name], `${place}/${name}`));
-}
-
-const isRefusal = (line: string): boolean => /^[45]/.test(line);
-
-const isRecord = (value: unknown): value is Record<string, unknown> =>
-  typeof value === 'object' && value !== null;
-
-const answerIn = (line: string): unknown => ({
-  code: line.slice(0, 3),
-  ...JSON.parse(line.slice(4) || '{}'),
-});
-
-const textOf = ({ method, path, body }: Step): string =>
-  `${method} ${path} ${JSON.stringify(body) ?? ''}`;

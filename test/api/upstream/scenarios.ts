@@ -14,9 +14,16 @@ export type Step = {
   readonly headers: Readonly<Record<string, string>>;
   readonly body?: unknown;
 };
-export type Scenario = { readonly name: string; readonly steps: readonly Step[] };
+export type Scenario = {
+  readonly name: string;
+  readonly steps: readonly Step[];
+  /** True if the answers keep their zeros, their empty values and the times that were sent. */
+  readonly isExact: boolean;
+};
 
 const DIRECTORY = new URL('scenarios/', import.meta.url);
+/** The topic of the cases that generated sequences found (test/README.md). */
+const EXACT_TOPIC = 'spellings';
 
 /** Names of the files that hold scenarios, without ending. */
 export const topics = (): readonly string[] =>
@@ -27,7 +34,11 @@ export const topics = (): readonly string[] =>
 export function scenariosOf(topic: string): readonly Scenario[] {
   const text = readFileSync(new URL(`${topic}.yaml`, DIRECTORY), 'utf8');
   const found = parse(text) as Record<string, readonly (string | Record<string, unknown>)[]>;
-  return Object.entries(found).map(([name, steps]) => ({ name, steps: steps.map(stepOf) }));
+  return Object.entries(found).map(([name, steps]) => ({
+    name,
+    steps: steps.map(stepOf),
+    isExact: topic === EXACT_TOPIC,
+  }));
 }
 
 function stepOf(given: string | Record<string, unknown>): Step {

@@ -1,7 +1,7 @@
 /** Tables of answers: for each sample a file of tab-separated lines: verb, place (RFC 6901), value as JSON (none: taken away), outcome. */
 
 import { readFileSync } from 'node:fs';
-import { parseAllDocuments } from 'yaml';
+import { parse, parseAllDocuments } from 'yaml';
 import type { Row, Sample, Verb } from './exchange.ts';
 
 const DIRECTORY = new URL('answers/', import.meta.url);
@@ -10,6 +10,10 @@ export const samples = (): readonly Sample[] =>
   parseAllDocuments(readFileSync(new URL('samples.yaml', import.meta.url), 'utf8')).map(
     (document) => document.toJS() as Sample,
   );
+
+/** Statuses of the samples, by their names. */
+export const states = (): Readonly<Record<string, readonly object[]>> =>
+  parse(readFileSync(new URL('states.yaml', import.meta.url), 'utf8'), { merge: true });
 
 export const tableOf = ({ metadata }: Sample): URL => new URL(`${metadata.name}.tsv`, DIRECTORY);
 

@@ -3,11 +3,9 @@
  * without descriptions and times.
  */
 
-import { readFileSync } from 'node:fs';
-import { parse } from 'yaml';
 import { type Ask, collectionOf, type Sample } from './exchange.ts';
 import { type Answer, outcomeOf, relative } from './outcome.ts';
-import { samples } from './tables.ts';
+import { samples, states } from './tables.ts';
 
 export type View = 'discovery' | 'rows';
 
@@ -67,8 +65,7 @@ type Table = {
  * with the stored status.
  */
 async function rowLines(ask: Ask): Promise<readonly string[]> {
-  const text = readFileSync(new URL('states.yaml', import.meta.url), 'utf8');
-  const states: Readonly<Record<string, readonly object[]>> = parse(text, { merge: true });
+  const statuses = states();
   const lines: string[] = [];
   for (const sample of samples()) {
     const { name } = sample.metadata;
@@ -78,7 +75,7 @@ async function rowLines(ask: Ask): Promise<readonly string[]> {
       [column.name, column.type, column.format, column.priority].join('|'),
     );
     lines.push(`${name}\t${JSON.stringify(columns)}`, `${name}\t${JSON.stringify(cellsOf(fresh))}`);
-    for (const status of states[name] ?? []) {
+    for (const status of statuses[name] ?? []) {
       const { table, outcome } = await inState(ask, { collection, sample, status });
       lines.push([name, JSON.stringify(cellsOf(table)), outcome].join('\t'));
     }

@@ -1,0 +1,165 @@
+# Cases that generated sequences found (generated/). Answers keep their zeros and times.
+
+times in every spelling:
+  - POST coordination.k8s.io/v1/leases: { metadata: { name: a } }
+  - merge coordination.k8s.io/v1/leases/a: { spec: { renewTime: '2020-01-02T3:04:05,123456-00:30' } }
+  - merge coordination.k8s.io/v1/leases/a: { spec: { renewTime: '2020-02-29T23:04:05.000001+24:00' } }
+  - merge coordination.k8s.io/v1/leases/a: { spec: { renewTime: '0099-01-31T00:00:00.000000+01:00' } }
+  - merge coordination.k8s.io/v1/leases/a: { spec: { renewTime: '0001-01-01T00:00:00.000000Z' } }
+  - POST configmaps: { metadata: { name: a, creationTimestamp: '2020-01-02T03:04:05,5Z' } }
+  - POST configmaps: { metadata: { name: b, creationTimestamp: '2020-01-02t03:04:05z' } }
+  - POST configmaps: { metadata: { name: b, creationTimestamp: '2021-02-29T00:00:00+01:00' } }
+  - POST configmaps: { metadata: { name: b, creationTimestamp: '2016-12-31T23:59:60Z' } }
+  - POST configmaps: { metadata: { name: b, creationTimestamp: '2020-13-01T00:00:00Z' } }
+  - POST configmaps: { metadata: { name: b, creationTimestamp: '2020-01-02T03:04:05+25:00' } }
+  - POST configmaps: { metadata: { name: b, creationTimestamp: '2020-01-02T03:04:05Z ' } }
+
+bytes as a list of numbers:
+  - POST secrets: { metadata: { name: a }, data: { a: [120, 121], b: [], c: [null] } }
+  - POST secrets: { metadata: { name: b }, data: { a: [256] } }
+  - POST secrets: { metadata: { name: b }, data: { a: [x] } }
+
+quantities without digits:
+  - POST /apis/node.k8s.io/v1/runtimeclasses:
+      metadata: { name: a }
+      handler: a
+      overhead: { podFixed: { cpu: ., memory: Gi, example.com/a: +, example.com/b: e3 } }
+  - POST /apis/node.k8s.io/v1/runtimeclasses: { metadata: { name: b }, handler: a, overhead: { podFixed: { cpu: '' } } }
+
+numbers that JSON cannot hold:
+  - apply configmaps/a?fieldManager=one: |
+      apiVersion: v1
+      kind: ConfigMap
+      metadata: { name: a, generation: -.inf }
+
+counts that a status always has:
+  - POST policy/v1/poddisruptionbudgets: { metadata: { name: a }, spec: { minAvailable: 1 } }
+  - merge policy/v1/poddisruptionbudgets/a/status: { status: { disruptionsAllowed: null, expectedPods: 1 } }
+
+the answer to a delete:
+  - POST /apis/storage.k8s.io/v1/storageclasses: { metadata: { name: a }, provisioner: example.com/a }
+  - DELETE /apis/storage.k8s.io/v1/storageclasses/a
+  - POST /apis/resource.k8s.io/v1/deviceclasses: { metadata: { name: a }, spec: {} }
+  - DELETE /apis/resource.k8s.io/v1/deviceclasses/a
+
+an Event gets no finalizer of the garbage collector:
+  - POST events?fieldValidation=Strict: { metadata: { name: a }, involvedObject: { namespace: scenarios }, reportingComponent: a, reportingInstance: a }
+  - DELETE events/a?propagationPolicy=Foreground
+  - GET events/a
+
+a namespace has no grace period:
+  - POST /api/v1/namespaces: { metadata: { name: spellings } }
+  - DELETE /api/v1/namespaces/spellings
+  - PUT /api/v1/namespaces/spellings/finalize: { spec: {} }
+  - PUT /api/v1/namespaces/spellings/finalize: { metadata: { name: spellings }, spec: {} }
+
+an apply without a name or with a null namespace:
+  - apply configmaps/a?fieldManager=one: { apiVersion: v1, kind: ConfigMap, data: { a: b } }
+  - POST configmaps: { metadata: { name: a } }
+  - apply configmaps/a?fieldManager=one: { apiVersion: v1, kind: ConfigMap, data: { a: b } }
+  - apply configmaps/a?fieldManager=one: { apiVersion: v1, kind: ConfigMap, metadata: null, data: { a: c } }
+  - apply configmaps/a?fieldManager=one: { apiVersion: v1, kind: ConfigMap, metadata: { name: a, namespace: null }, data: { a: d } }
+
+an apply with an unknown field in an atomic list:
+  - apply rbac.authorization.k8s.io/v1/roles/a?fieldManager=one:
+      apiVersion: rbac.authorization.k8s.io/v1
+      kind: Role
+      metadata: { name: a }
+      rules: [{ apiGroups: [''], resources: [secrets], verbs: [get], resourceName: [a] }]
+
+an apply keeps the uid in the claimRef of a volume:
+  - apply /api/v1/persistentvolumes/a?fieldManager=one: &volume
+      apiVersion: v1
+      kind: PersistentVolume
+      metadata: { name: a }
+      spec:
+        accessModes: [ReadWriteOnce]
+        capacity: { storage: 1Gi }
+        hostPath: { path: /a }
+        claimRef: { namespace: default, name: a }
+  - merge /api/v1/persistentvolumes/a: { spec: { claimRef: { uid: bound } } }
+  - apply /api/v1/persistentvolumes/a?fieldManager=one: *volume
+
+a strategic merge patch takes a new list as it is:
+  - POST services: { metadata: { name: a }, spec: { clusterIP: None } }
+  - strategic services/a: { spec: { ports: [{ name: tcp, port: 53 }, { name: udp, port: 53, protocol: UDP }] } }
+  - merge services/a/status: { metadata: { finalizers: [a] } }
+
+unknown and duplicate fields of a JSON patch:
+  - POST configmaps: { metadata: { name: a } }
+  - json configmaps/a: '[{"op":"add","op":"add","path":"/data","value":{"a":"b"},"note":"c"}]'
+  - json configmaps/a?fieldValidation=Strict: [{ op: remove, path: /data, note: c }]
+  - json configmaps/a?fieldValidation=Ignore: [{ op: remove, path: /data, note: c }]
+
+an eviction with an unknown kind of dry run:
+  - POST pods: { metadata: { name: a }, spec: { containers: [{ name: a, image: a }] } }
+  - POST pods/a/eviction: { apiVersion: policy/v1, kind: Eviction, metadata: { name: a }, deleteOptions: { dryRun: [b] } }
+
+the replicas in the status of a custom resource fit into a Scale:
+  - POST /apis/apiextensions.k8s.io/v1/customresourcedefinitions:
+      metadata: { name: herds.spellings.example.com }
+      spec:
+        group: spellings.example.com
+        scope: Namespaced
+        names: { kind: Service, plural: herds }
+        versions:
+          - name: v1
+            served: true
+            storage: true
+            subresources: { status: {}, scale: { specReplicasPath: .spec.replicas, statusReplicasPath: .status.replicas } }
+            schema: { openAPIV3Schema: { type: object, x-kubernetes-preserve-unknown-fields: true } }
+  - AWAIT spellings.example.com/v1/herds
+  - POST spellings.example.com/v1/herds: { apiVersion: spellings.example.com/v1, kind: Service, metadata: { name: a } }
+  - merge spellings.example.com/v1/herds/a/status: { status: { replicas: 2147483648 } }
+  # It shares its name with a built-in kind whose delete answers with the object.
+  - DELETE spellings.example.com/v1/herds/a
+
+a merge patch drops the nulls in a list's items:
+  - POST limitranges: { metadata: { name: a }, spec: { limits: [{ type: Pod }] } }
+  - merge limitranges/a: { spec: { limits: [{ type: Pod, max: { cpu: '1', memory: null } }] } }
+
+an apply may omit some keys of a list's item:
+  - POST resource.k8s.io/v1/resourceclaims:
+      metadata: { name: a }
+      spec: { devices: { requests: [{ name: gpu, exactly: { deviceClassName: gpu } }] } }
+  - apply resource.k8s.io/v1/resourceclaims/a/status?fieldManager=one:
+      apiVersion: resource.k8s.io/v1
+      kind: ResourceClaim
+      metadata: { name: a }
+      status:
+        allocation: { devices: { results: [{ request: gpu, driver: a.example.com, pool: p, device: d }] } }
+        devices: [{ driver: a.example.com, pool: p, device: d, conditions: [{ type: A, status: 'True', reason: A, message: a, lastTransitionTime: '2020-01-02T03:04:05Z' }] }]
+
+an apply approves a certificate request:
+  - POST /apis/certificates.k8s.io/v1/certificatesigningrequests:
+      metadata: { name: a }
+      spec:
+        signerName: example.com/a
+        usages: [client auth]
+        request: LS0tLS1CRUdJTiBDRVJUSUZJQ0FURSBSRVFVRVNULS0tLS0KTUlIS01IRUNBUUF3RHpFTk1Bc0dBMVVFQXd3RWFtRnVaVEJaTUJNR0J5cUdTTTQ5QWdFR0NDcUdTTTQ5QXdFSApBMElBQkhnRXdoeC94NXl2ZzVuc3NqOWxSTEpzNmlDcXBSNkV4YzNxYU5IMGhORWdZVHFMNnM1V25McElURTJoClBsUUFCVEVGMUU3UFJsdStyeStmcGlJWGpyQ2dBREFLQmdncWhrak9QUVFEQWdOSkFEQkdBaUVBNGFxeURldFEKNFhEQ3J5TzhYdXdmN2NsZlA5d0pZdkpkL1NBS1JjMzEwc0lDSVFDeHJUU3VHTlRxVmJ0cExrNFVEZWpKNisrUAorWEZWRElYS2xDYWlxV3ZWNFE9PQotLS0tLUVORCBDRVJUSUZJQ0FURSBSRVFVRVNULS0tLS0K
+  - apply /apis/certificates.k8s.io/v1/certificatesigningrequests/a/approval?fieldManager=one:
+      apiVersion: certificates.k8s.io/v1
+      kind: CertificateSigningRequest
+      metadata: { name: a }
+      status: { conditions: [{ type: Approved, status: 'True' }] }
+
+an apply ignores the namespace of a cluster-scoped object:
+  - apply /apis/rbac.authorization.k8s.io/v1/clusterroles/a?fieldManager=one: &role
+      apiVersion: rbac.authorization.k8s.io/v1
+      kind: ClusterRole
+      metadata: { name: a, namespace: b }
+  - apply /apis/rbac.authorization.k8s.io/v1/clusterroles/a?fieldManager=one: *role
+
+a null in a list is an item of zeros:
+  - POST /api/v1/nodes:
+      metadata: { name: a }
+      status: { addresses: [null], runtimeHandlers: [{ name: '' }], nodeInfo: {}, daemonEndpoints: { kubeletEndpoint: {} } }
+
+the conditions of a policy are validated:
+  - POST /apis/admissionregistration.k8s.io/v1/validatingadmissionpolicies:
+      metadata: { name: a }
+      spec:
+        matchConstraints: { resourceRules: [{ apiGroups: [a], apiVersions: [v1], operations: [CREATE], resources: [a] }] }
+        validations: [{ expression: 'true' }]
+  - merge /apis/admissionregistration.k8s.io/v1/validatingadmissionpolicies/a/status:
+      status: { conditions: [{ type: A, status: 'True', reason: A }] }
