@@ -65,7 +65,7 @@ export function acceptWebSocket(
     if (socket.destroyed) return onClose();
     socket.once('close', onClose);
     webSocketServer.handleUpgrade(request, socket, head, (webSocket) =>
-      resolve(new ClientWebSocket(webSocket, protocol, clock)),
+      resolve(new ClientWebSocket(webSocket, socket, protocol, clock)),
     );
   });
 }

@@ -20,12 +20,14 @@ export class ClientWebSocket {
   /** Fires after the last message; see `isOrderly`. */
   readonly closed: AbortSignal;
   readonly #socket: WebSocket;
+  readonly #connection: Duplex;
   readonly #clock: Clock;
   /** Channels that are full. */
   readonly #awaited = new Set<ByteChannel>();
 
-  constructor(socket: WebSocket, protocol: string, clock: Clock) {
+  constructor(socket: WebSocket, connection: Duplex, protocol: string, clock: Clock) {
     this.#socket = socket;
+    this.#connection = connection;
     this.protocol = protocol;
     this.#clock = clock;
     const controller = new AbortController();
@@ -75,9 +77,14 @@ export class ClientWebSocket {
     });
   }
 
-  /** Sends the close message after all others. */
+  /**
+   * Sends the close message after all others, and ends the connection's output without waiting for
+   * the answer. Ansible reads only while its TCP socket is readable, so it would never see the last
+   * messages if they share a TLS record.
+   */
   close(): void {
     this.#socket.close(NORMAL_CLOSURE);
+    this.#connection.end();
   }
 
   /** Cuts the connection. The missing close message shows the client that the stream broke. */

@@ -90,6 +90,13 @@ for (const where of ['local', 'remote'] as const) {
         const [code] = await once(answered, 'close');
         t.same([code, bytes], [1000, MANY * PIECE.length], 'all output precedes the close');
 
+        const mute = await pod.webSocket(path, protocol);
+        // The library answers a close message with this method.
+        mute.close = () => {};
+        (await pod.next()).output.end();
+        await until(() => mute.readyState === mute.CLOSED);
+        t.pass('the connection ends without an answer to the close message');
+
         const vanishing = await pod.webSocket(path, protocol);
         const left = await pod.next();
         send(vanishing, FEW);
