@@ -60,8 +60,9 @@ type Side = Pick<NodePlacement, 'node' | 'shouldRun'> & {
 /** Compares existing and desired pods, node by node. */
 export function decideDaemons(inputs: DaemonInputs): DaemonDecision {
   const placements = placementsOf(inputs);
-  const { maxSurge = 0 } = inputs.daemonSet.spec.updateStrategy?.rollingUpdate ?? {};
-  const surges = (scaledValue(maxSurge, 1, 'up') ?? 0) > 0;
+  const { type, rollingUpdate } = inputs.daemonSet.spec.updateStrategy ?? {};
+  const surges =
+    type === 'RollingUpdate' && (scaledValue(rollingUpdate?.maxSurge ?? 0, 1, 'up') ?? 0) > 0;
   // With maxSurge, a new pod need not wait for a terminating one.
   const isInTheWay = ({ metadata }: Pod) => !surges || metadata.deletionTimestamp === undefined;
   const create = placements

@@ -51,6 +51,13 @@ t.test('daemonset: a bound pod of a missing node is not deleted', async (t) => {
   t.equal(decide([], [daemon('new-a')]).steps, '');
 });
 
+t.test('daemonset: maxSurge has no effect with OnDelete', async (t) => {
+  const daemonSet = daemonSetWith();
+  daemonSet.spec.updateStrategy = { type: 'OnDelete', rollingUpdate: SURGE };
+  const pods = [deleted(daemon('old-a'))];
+  t.same(decideDaemons({ daemonSet, nodes: [node('a')], pods, hash: 'new', nowMs: 0 }).create, []);
+});
+
 t.test('daemonset: which deleted pods delay their successor', async (t) => {
   const nodes = [node('a')];
   t.equal(decide(nodes, [deleted(daemon('new-a'))]).steps, '');
