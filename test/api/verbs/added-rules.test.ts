@@ -136,6 +136,23 @@ t.test('pods: label keys are merged into the selectors, once', async (t) => {
   t.strictSame((await dryRun(structuredClone(made))).spec, made.spec, 'a copy of the pod');
 });
 
+t.test('pods: a manifest with label keys can be written again', async (t) => {
+  const manifest = (app = 'a') => {
+    const labelSelector = { matchExpressions: [{ key: 'app', operator: 'In', values: [app] }] };
+    const term = { topologyKey: 'zone', labelSelector, matchLabelKeys: ['hash'] };
+    const near = [{ ...structuredClone(term), mismatchLabelKeys: ['tenant'] }];
+    return {
+      affinity: { podAffinity: { requiredDuringSchedulingIgnoredDuringExecution: near } },
+      topologySpreadConstraints: [{ ...term, maxSkew: 1, whenUnsatisfiable: 'DoNotSchedule' }],
+    };
+  };
+  const metadata = { labels: { hash: '1', tenant: 't' } };
+  const made = await api.create('pods', 'default', pod('keyed', { metadata, spec: manifest() }));
+  const write = (spec: object) => api.update('pods', { ...made, spec: { ...made.spec, ...spec } });
+  await t.rejects(write(manifest('b')), /pod updates may not change fields/);
+  t.strictSame((await write(manifest())).spec, made.spec);
+});
+
 t.test('jobs: a status must be consistent', async (t) => {
   const template = { spec: { restartPolicy: 'Never', containers: [{ name: 'a', image: 'a' }] } };
   const spec = { template, completionMode: 'Indexed', completions: 5, backoffLimitPerIndex: 1 };

@@ -1,14 +1,41 @@
 /** `matchLabelKeys` and `mismatchLabelKeys` of a new pod become part of their label selectors. */
 
-import { meaningOf } from '../../common/equality.ts';
-import type { Pod, PodAffinityTerm } from '../../generated/kinds.ts';
+import { meaningOf, sameMeaning } from '../../common/equality.ts';
+import type { Pod, PodAffinityTerm, PodSpec } from '../../generated/kinds.ts';
 
 type Term = Pick<PodAffinityTerm, 'labelSelector' | 'matchLabelKeys' | 'mismatchLabelKeys'>;
 
 /** Adds a requirement for each key that is a label of the pod. Mutates. Idempotent. */
 export function mergeLabelKeys({ metadata, spec }: Pod): void {
+  const terms = termsOf(spec);
+  if (terms.length === 0) return;
+  const labels = new Map(Object.entries(metadata.labels ?? {}));
+  for (const term of terms) if (term !== undefined) mergeInto(term, labels);
+}
+
+/**
+ * Keeps the merged requirements of `old` in an update. The manifest that a pod was created from
+ * lacks them, and could otherwise not be applied again. Mutates `spec`.
+ */
+export function keepLabelKeys(spec: PodSpec, old: PodSpec): void {
+  const before = termsOf(old);
+  for (const [index, term] of termsOf(spec).entries()) {
+    if (term?.labelSelector === undefined) continue;
+    const { labelSelector, matchLabelKeys = [], mismatchLabelKeys = [] } = term;
+    const { matchExpressions: given = [] } = labelSelector;
+    const stored = before[index]?.labelSelector?.matchExpressions ?? [];
+    const lacking = stored.slice(given.length);
+    if (lacking.length === 0 || !sameMeaning(given, stored.slice(0, given.length))) continue;
+    const areMerged = lacking.every(({ key, operator }) =>
+      (operator === 'In' ? matchLabelKeys : mismatchLabelKeys).includes(key),
+    );
+    if (areMerged) labelSelector.matchExpressions = [...given, ...structuredClone(lacking)];
+  }
+}
+
+function termsOf(spec: PodSpec): readonly (Term | undefined)[] {
   const { podAffinity, podAntiAffinity } = spec.affinity ?? {};
-  const terms: readonly (Term | undefined)[] = [
+  return [
     ...[podAffinity, podAntiAffinity].flatMap((affinity) => [
       ...(affinity?.requiredDuringSchedulingIgnoredDuringExecution ?? []),
       ...(affinity?.preferredDuringSchedulingIgnoredDuringExecution ?? []).map(
@@ -17,9 +44,6 @@ export function mergeLabelKeys({ metadata, spec }: Pod): void {
     ]),
     ...(spec.topologySpreadConstraints ?? []),
   ];
-  if (terms.length === 0) return;
-  const labels = new Map(Object.entries(metadata.labels ?? {}));
-  for (const term of terms) if (term !== undefined) mergeInto(term, labels);
 }
 
 function mergeInto(term: Term, labels: ReadonlyMap<string, string>): void {

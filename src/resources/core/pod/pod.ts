@@ -7,7 +7,7 @@ import type { Pod } from '../../generated/kinds.ts';
 import type { ResourceKind } from '../../types.ts';
 import { summarizePod } from './columns.ts';
 import { defaultPod, defaultPodResources, takeAppArmorAnnotations } from './defaults.ts';
-import { mergeLabelKeys } from './label-keys.ts';
+import { keepLabelKeys, mergeLabelKeys } from './label-keys.ts';
 import { qosClassOf } from './qos.ts';
 import { takeResources, validateResize } from './validation/pod-resize.ts';
 import { validatePodCreate } from './validation/pod-spec.ts';
@@ -86,6 +86,7 @@ export const podKind: ResourceKind<Pod> = {
   },
   prepareUpdate: (pod, old) => {
     assignOptional(pod, 'status', old.status);
+    keepLabelKeys(pod.spec, old.spec);
   },
   prepareStatusUpdate: (pod, old) => {
     // The QoS class follows from the spec; a status update that omits it keeps it.
