@@ -9,6 +9,7 @@ import {
   BIND_COMPLETED,
   BOUND_BY_CONTROLLER,
   CLASS_ANNOTATION,
+  isScaledAway,
   SELECTED_NODE,
   STORAGE_PROVISIONER,
   STORAGE_PROVISIONER_BETA,
@@ -124,6 +125,7 @@ export function withoutClusterIps(service: KindMap['Service']): KindMap['Service
 
 function isDerived({ resource, object }: Saved): boolean {
   const { name, labels, ownerReferences: owners = [] } = object.metadata;
+  if (resource === CLAIMS && isScaledAway(object)) return false;
   if (owners.some(({ kind }) => kind === 'Pod')) return true;
   if (resource === 'configmaps') return name === 'kube-root-ca.crt';
   if (resource === 'endpoints') return labels?.['endpoints.kubernetes.io/managed-by'] !== undefined;

@@ -173,8 +173,8 @@ const shortened = (text: string): string =>
 
 /**
  * Marks the errors of a rule that an earlier release lacked. They are only warnings for what
- * Skein's controllers derive from stored objects, such as the pods of a template, and for
- * static pods.
+ * Skein's controllers derive from stored objects, such as the pods of a template, for restored
+ * objects, and for static pods.
  */
 export function addedRule(errors: readonly FieldError[]): FieldError[] {
   return errors.map((error) => ({ ...error, isOfAddedRule: true }));

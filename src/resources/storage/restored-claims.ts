@@ -5,6 +5,8 @@
 
 import type { KubeObject } from '../types.ts';
 
+/** The user as whom a Restore creates objects. */
+export const RESTORER = 'system:skein:restores';
 /** On each restored object, with the uid of its Restore. */
 export const RESTORED_BY = 'skein.io/restored-by';
 /**

@@ -5,7 +5,7 @@
  */
 
 import { SkeinError } from '../../../lib/errors.ts';
-import { nodeOfLocalVolume } from '../../../resources/core/volumes/storage.ts';
+import { isScaledAway, nodeOfLocalVolume } from '../../../resources/core/volumes/storage.ts';
 import type {
   PersistentVolume,
   PersistentVolumeClaim,
@@ -133,7 +133,7 @@ function prepareClaims(state: State, restore: Restore, facts: SiteFacts): Prepar
     external: [],
     lost: [],
   };
-  for (const claim of all<PersistentVolumeClaim>(state, PREFIX.claims)) {
+  for (const claim of all<PersistentVolumeClaim>(state, PREFIX.claims).map(takenBack)) {
     const { metadata } = claim;
     const name = nameOf(claim);
     const volume = persistent.get(claim.spec.volumeName ?? '');
@@ -159,6 +159,20 @@ function prepareClaims(state: State, restore: Restore, facts: SiteFacts): Prepar
     }
   }
   return { operations, volumes };
+}
+
+/**
+ * A claim that a scale-down has handed to its pod, without that owner. The pod is not restored, so
+ * the garbage collector would delete the claim while it is being filled.
+ */
+function takenBack(claim: PersistentVolumeClaim): PersistentVolumeClaim {
+  if (!isScaledAway(claim)) return claim;
+  const { ownerReferences = [], ...metadata } = claim.metadata;
+  const others = ownerReferences.filter(({ kind }) => kind !== 'Pod');
+  return {
+    ...claim,
+    metadata: { ...metadata, ...(others.length > 0 && { ownerReferences: others }) },
+  };
 }
 
 function checkClasses({ storageClasses = {} }: SiteChoices, known: readonly string[]): void {

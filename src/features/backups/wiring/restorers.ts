@@ -8,6 +8,7 @@ import type { LeaderHost, NodeBasics, NodeHost, NodeImages } from '../../../exte
 import { SkeinError } from '../../../lib/errors.ts';
 import { peerOfNode, readAllNodes } from '../../../membership/members.ts';
 import { readBytes, serveBytes } from '../../../mesh/byte-stream.ts';
+import { RESTORER } from '../../../resources/storage/restored-claims.ts';
 import { repositoryOf } from '../kinds/repository-of.ts';
 import type { Restore, RestoreSpec } from '../kinds/restore.ts';
 import type { Jobs } from '../node/restores/jobs.ts';
@@ -20,7 +21,6 @@ type Replica = { readonly client: Client; readonly images: NodeImages };
 const RUNS_METHOD = 'restores.runs';
 const RUNS_DEADLINE_MS = 600_000;
 const ARCHIVE_PROTOCOL = '/skein/worker/restored-volume/1';
-const USER = 'system:skein:restores';
 
 /** The interface through which the leader's restore controller reaches all nodes. */
 export function restorersOf({ config }: NodeBasics, orders: LeaderHost['orders']): Restorers {
@@ -88,7 +88,9 @@ async function loadReader({ paths }: NodeBasics, { client, images }: Replica): P
   await rm(scratchDir, { recursive: true, force: true });
   return new Reader(
     {
-      client: client.as(USER, ['system:masters', 'system:authenticated']).named('skein-restores'),
+      client: client
+        .as(RESTORER, ['system:masters', 'system:authenticated'])
+        .named('skein-restores'),
       readNamespace,
       async loadImage(archive, names, signal) {
         const [id] = await images.imageStore.load(archive, signal);

@@ -131,3 +131,14 @@ export function phaseCell(
     ? (object.status?.phase ?? '')
     : 'Terminating';
 }
+
+/**
+ * True for a StatefulSet's claim that belongs to its pod, `<set>-<ordinal>`, because a scale-down
+ * is about to remove both. Unlike an ephemeral claim it holds lasting data, and scaling up again
+ * takes it back.
+ */
+export function isScaledAway({ metadata }: Pick<KubeObject, 'metadata'>): boolean {
+  return (metadata.ownerReferences ?? []).some(
+    ({ kind, name }) => kind === 'Pod' && /-\d+$/.test(name) && metadata.name.endsWith(`-${name}`),
+  );
+}

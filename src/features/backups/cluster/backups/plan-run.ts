@@ -9,6 +9,7 @@ import { controllerOf } from '../../../../../agents/common/owners.ts';
 import { keyOf } from '../../../../client/keys.ts';
 import type { Steps as Work } from '../../../../lib/event-loop/time-budget.ts';
 import { matchesLabelSelector } from '../../../../resources/common/labels.ts';
+import { isScaledAway } from '../../../../resources/core/volumes/storage.ts';
 import type { LabelSelector } from '../../../../resources/generated/kinds.ts';
 import { awaitedRestore } from '../../../../resources/storage/restored-claims.ts';
 import type { Action, Step } from '../../kinds/backup-run.ts';
@@ -84,7 +85,8 @@ export function* findMistypedNamespace(
 
 function isWorthSaving(claim: PersistentVolumeClaim): boolean {
   if ((claim.status?.phase ?? 'Pending') === 'Pending' && !awaitedRestore(claim)) return false;
-  return claim.metadata.labels?.[EXCLUDE_LABEL] !== 'true' && controllerOf(claim)?.kind !== 'Pod';
+  const isEphemeral = controllerOf(claim)?.kind === 'Pod' && !isScaledAway(claim);
+  return claim.metadata.labels?.[EXCLUDE_LABEL] !== 'true' && !isEphemeral;
 }
 
 function selects({ volumes }: ScheduleSpec, claim: PersistentVolumeClaim): boolean {

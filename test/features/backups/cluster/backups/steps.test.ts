@@ -122,6 +122,15 @@ t.test('backups: claims are chosen by namespace and labels', async (t) => {
   t.notOk(isChosen(specOf(), { ...claim(), status: { phase: 'Pending' } }));
 });
 
+t.test('backups: a claim of a scaled-down pod is saved, an ephemeral one is not', async (t) => {
+  const ownerReferences = [
+    { apiVersion: 'v1', kind: 'Pod', name: 'db-1', uid: 'u', controller: true },
+  ];
+  const claim = (name: string) => ({ ...chosen(name).claim, metadata: { name, ownerReferences } });
+  t.ok(isChosen(specOf(), claim('data-db-1')));
+  t.notOk(isChosen(specOf(), claim('db-1-scratch')));
+});
+
 t.test("backups: Velero's annotations are obeyed or refused", async (t) => {
   const read = (given: Record<string, string>) => {
     const entries = Object.entries({ command: 'sync', ...given }).map(([key, value]) => [

@@ -9,6 +9,7 @@ import {
 import { restoreObjects } from '../../../../../src/features/backups/node/restores/restore-objects.ts';
 import type { RunIndex } from '../../../../../src/features/backups/restic/layout.ts';
 import type { Saved } from '../../../../../src/resources/portable.ts';
+import { RESTORER } from '../../../../../src/resources/storage/restored-claims.ts';
 import { TestCluster, type TestClusterOptions } from '../../../../agents/cluster/support.ts';
 import { putDefinitions } from '../../../../support/stored-definitions.ts';
 
@@ -84,5 +85,6 @@ export async function createRestore(
 export function restoreFrom({ client }: TestCluster, restore: Restore, objects: readonly Saved[]) {
   const read = async (name: string) =>
     name === 'shop' ? [...objects, saved('namespaces', name)] : [];
-  return restoreObjects({ client, restore, index: INDEX, read, signal: NEVER });
+  const restorer = client.as(RESTORER, ['system:masters']);
+  return restoreObjects({ client: restorer, restore, index: INDEX, read, signal: NEVER });
 }

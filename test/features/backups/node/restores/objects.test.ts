@@ -154,6 +154,36 @@ t.test(
   },
 );
 
+t.test('restore: a claim of a scaled-down pod comes back, an ephemeral one does not', async (t) => {
+  const ownerReferences = [
+    { apiVersion: 'v1', kind: 'Pod', name: 'db-1', uid: 'old-db-1', controller: true },
+  ];
+  const claims = ['data-db-1', 'db-1-scratch'].map((name) => savedClaim(name));
+  for (const { object } of claims) object.metadata.ownerReferences = ownerReferences;
+  const order = await createRestore(cluster, 'scaled', { newName: 'scaled' });
+  await settle(cluster, restoreFrom(cluster, order, claims));
+  const { items } = await client.list('PersistentVolumeClaim', { namespace: 'scaled' });
+  t.same(
+    items.map(({ metadata }) => [metadata.name, metadata.ownerReferences]),
+    [['data-db-1', undefined]],
+  );
+});
+
+t.test('restore: an object comes back that only a rule of a later release refuses', async (t) => {
+  const objects = [
+    saved('serviceaccounts', 'default'),
+    saved('pods', 'accepted', { spec: { ...POD, hostNetwork: true, hostnameOverride: 'a' } }),
+    saved('pods', 'invalid', { spec: { ...POD, hostname: '_' } }),
+  ];
+  const order = await createRestore(cluster, 'older', { newName: 'older' });
+  const status = await settle(cluster, restoreFrom(cluster, order, objects));
+  t.match(status.objects, {
+    created: 3,
+    refused: 1,
+    refusals: [/^pods\/invalid: .*spec.hostname:/],
+  });
+});
+
 t.test('restore: nothing is overwritten', async (t) => {
   await t.rejects(restore('a'), /Namespace shop exists/);
   await t.rejects(restore('b', { claim: 'data' }), /PersistentVolumeClaim data exists/);
