@@ -77,7 +77,6 @@ const ALWAYS_WRITTEN: ReadonlySet<string> = new Set([
   'Event.reportingComponent',
   'Event.reportingInstance',
   'NodeRuntimeHandler.name',
-  'NodeRuntimeHandler.name',
   'PodDisruptionBudgetStatus.currentHealthy',
   'PodDisruptionBudgetStatus.desiredHealthy',
   'PodDisruptionBudgetStatus.disruptionsAllowed',
