@@ -5,7 +5,7 @@
  */
 
 import type { IncomingHttpHeaders } from 'node:http';
-import { browserSite } from '../auth/browsers.ts';
+import { WITH_REMOVED_VERSIONS } from '../../contracts/discovery.ts';
 import { isBuiltInGroup, type KindCatalog } from './catalog.ts';
 
 /**
@@ -23,7 +23,7 @@ export function isRemovedVersion(catalog: KindCatalog, group: string, version: s
 
 /** True for the request of a program that applies a manifest only if discovery lists its version. */
 export function appliesManifests(headers: IncomingHttpHeaders): boolean {
-  const isConsole = browserSite(headers) === 'own';
+  const isConsole = headers.accept?.includes(WITH_REMOVED_VERSIONS) === true;
   // kubectl sends this header under any file name, but not with the requests that it proxies.
   const isKubectl = headers['kubectl-command'] !== undefined;
   return isConsole || isKubectl || APPLIERS.test(headers['user-agent'] ?? '');

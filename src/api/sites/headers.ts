@@ -16,6 +16,7 @@ const TO_SITE: ReadonlySet<string> = new Set([
   'content-length',
   'content-type',
   'if-none-match',
+  'kubectl-command',
   'sec-websocket-key',
   'sec-websocket-version',
   'transfer-encoding',

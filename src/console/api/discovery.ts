@@ -1,6 +1,7 @@
 /** The kinds that the cluster serves, and the paths of their objects. */
 
 import { computed, signal } from '@preact/signals';
+import type { WITH_REMOVED_VERSIONS } from '../../contracts/discovery.ts';
 import { type DiscoveryDocument, kindsOf } from './discovery-document.ts';
 import { ApiError } from './errors.ts';
 import { pathOf } from './refs.ts';
@@ -8,6 +9,7 @@ import { request } from './request.ts';
 import type { Kind, KindRef, ObjectRef } from './types.ts';
 
 const AGGREGATED = 'application/json;g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryList';
+const PROFILE: typeof WITH_REMOVED_VERSIONS = 'profile=removed-versions';
 
 /** Empty until discovery has been read. */
 export const kinds = signal<readonly Kind[]>([]);
@@ -20,7 +22,10 @@ const byName = computed(
 export async function loadKinds(signal?: AbortSignal): Promise<void> {
   const documents = await Promise.all(
     ['/api', '/apis'].map((path) =>
-      request<DiscoveryDocument>(path, { accept: AGGREGATED, signal }),
+      request<DiscoveryDocument>(path, {
+        accept: `${AGGREGATED};${PROFILE}`,
+        signal,
+      }),
     ),
   );
   const loaded = documents.flatMap(kindsOf);

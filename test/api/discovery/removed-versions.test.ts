@@ -1,6 +1,8 @@
 /** Which clients find the API versions that Kubernetes has removed. */
 
 import t from 'tap';
+import { headersToSite } from '../../../src/api/sites/headers.ts';
+import { WITH_REMOVED_VERSIONS } from '../../../src/contracts/discovery.ts';
 import { givenNames, writeApiNames } from '../../../src/membership/api-names.ts';
 import {
   readRemovedVersions,
@@ -35,8 +37,16 @@ t.test('removed versions are listed only to the programs that apply manifests', 
   t.match(all.join(), /authorization.k8s.io\/v1beta1.*policy\/v1beta1.*extensions\/v1beta1/);
   for (const name of ['Helm/3.19.0', 'helm3/v0.0.0', 'kubectl.exe/v1.37.0', 'skein-import'])
     t.strictSame(await listed({ 'user-agent': name }), all, name);
-  t.strictSame(await listed({ 'user-agent': 'k/v1', 'kubectl-command': 'kubectl apply' }), all);
-  t.strictSame(await listed({ 'sec-fetch-site': 'same-origin' }), all, 'the console');
+  for (const [name, sent] of Object.entries({
+    'a renamed kubectl': { 'user-agent': 'k/v1', 'kubectl-command': 'kubectl apply' },
+    'the console': { accept: `${AGGREGATED};${WITH_REMOVED_VERSIONS}` },
+  })) {
+    const relayed = headersToSite({ ...sent, 'x-forwarded-for': '127.0.0.1' });
+    const headers = { accept: AGGREGATED, ...relayed } as Record<string, string>;
+    const { items } = (await ask('/apis', { headers })).body;
+    const isListed = items.some(({ metadata }: Loose) => metadata.name === 'extensions');
+    t.ok(isListed, `${name}, also through a hub`);
+  }
   for (const name of ['helm-controller/v0.0.0', 'kubectl-tree/v0.0.0'])
     t.strictSame(await listed({ 'user-agent': name }), current, name);
 
