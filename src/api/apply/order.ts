@@ -1,6 +1,6 @@
 /**
  * The order of the path elements in a field set, which is upstream's: `.`, fields by name, then
- * items by the values of their keys. Go clients compare field sets as bytes.
+ * items by their keys, their values and their indexes. Go clients compare field sets as bytes.
  */
 
 import { endsStep, type Steps } from '../../lib/event-loop/time-budget.ts';
@@ -11,6 +11,8 @@ type Scalar = string | number | bigint;
 /** A path element, with the parts by which it is compared. */
 type Ranked = { readonly step: string; readonly parts: readonly Scalar[] };
 
+/** The first characters of path elements, in order. */
+const TYPES = '.fkvi';
 /** A list of this length is sorted without yielding. */
 const RUN_MAX = 1024;
 
@@ -38,10 +40,13 @@ export function* orderSteps(steps: readonly string[]): Steps<readonly string[]> 
 /** Numbers stay numbers, so that port 80 comes before port 443. */
 function partsOf(step: string): readonly Scalar[] {
   const type = step.charAt(0);
-  if (type === '.' || type === 'f') return [type, step];
+  const rank = TYPES.indexOf(type);
+  if (type === '.' || type === 'f') return [rank, step];
+  // An index may have leading zeros, which JSON forbids.
+  if (type === 'i') return [rank, Number(step.slice(2))];
   const value = parseJson(step.slice(2));
   const parts = type === 'k' ? Object.entries(value as object).flat() : [value];
-  return [type, ...parts.map(scalarOf)];
+  return [rank, ...parts.map(scalarOf)];
 }
 
 const scalarOf = (value: unknown): Scalar =>

@@ -174,3 +174,12 @@ t.test('managed fields: a set of thousands is in order too', async (t) => {
       .join(),
   );
 });
+
+t.test('managed fields: items by index come last, in any spelling of the number', async (t) => {
+  const harness = await withMap('a', { x: '1' });
+  const [first] = (await harness.get('configmaps', 'default', 'a')).metadata.managedFields;
+  const fieldsV1 = { 'f:list': { 'i:10': {}, 'i:007': {}, 'v:1': {} } };
+  const managedFields = [{ ...first, fieldsV1 }];
+  const changed = await update(harness, 'b', { metadata: { managedFields } });
+  t.strictSame(Object.keys(owners(changed).a['f:list']), ['v:1', 'i:007', 'i:10']);
+});
