@@ -7,7 +7,10 @@ export type SpecResult = {
   /** Such as `sig-apps`. */
   readonly sig: string;
   readonly group: Group;
-  /** `skipped`: the spec found that the cluster lacks what it tests, such as a cloud provider. */
+  /**
+   * `skipped`: a further spec found that the cluster lacks what it tests, such as a cloud provider.
+   * Every cluster must pass a conformance spec, so one that skips itself has failed.
+   */
   readonly outcome: 'passed' | 'failed' | 'skipped';
   /** The first line of the reason for a failure or a skip. */
   readonly reason: string;
@@ -71,11 +74,12 @@ function resultOf(spec: GinkgoSpec): SpecResult {
   const labels = [...(spec.ContainerHierarchyLabels ?? []), spec.LeafNodeLabels].flatMap(
     (some) => some ?? [],
   );
+  const isConformance = labels.includes('Conformance');
   return {
     name: texts.filter((part) => part !== '').join(' '),
     sig: labels.find((label) => label.startsWith('sig-')) ?? 'no SIG',
-    group: labels.includes('Conformance') ? 'conformance' : 'further',
-    outcome: outcomeOf(spec),
+    group: isConformance ? 'conformance' : 'further',
+    outcome: isConformance && spec.State === 'skipped' ? 'failed' : outcomeOf(spec),
     reason: reasonOf(spec),
   };
 }

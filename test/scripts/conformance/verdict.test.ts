@@ -44,6 +44,14 @@ t.test('conformance: every other end of a spec is a surprise', async (t) => {
   }
 });
 
+t.test('conformance: a conformance spec that skips itself has failed', async (t) => {
+  const spec = { text: 'gives up', labels: ['Conformance'], state: 'skipped', message: 'one node' };
+  const { isAsKnown, text } = judge([...AS_KNOWN, spec], 5);
+  t.equal(isAsKnown, false);
+  t.match(text, '| all      | 1 of 2 ');
+  t.match(text, 'FAILED [sig-apps] Job gives up\n  one node');
+});
+
 t.test('conformance: a known difference that passes must leave the list', async (t) => {
   t.match(judge([...AS_KNOWN, { text: 'differs no more' }], 5), {
     isAsKnown: false,
