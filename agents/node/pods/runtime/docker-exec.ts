@@ -110,6 +110,7 @@ export async function attachSession(
     input: info.Config.Tty && info.Config.OpenStdin && stdin ? openTerminalInput(main) : undefined,
     resize: (columns, rows) => container.resize({ w: columns, h: rows }),
     exitOf: async (isInputClosed) => {
+      signal.throwIfAborted();
       // Docker detaches at the end of the input, unless it passes that end on to the container.
       const detaches = info.Config.Tty || !info.Config.StdinOnce;
       if (!(stdin && isInputClosed && detaches)) await confirmExit(container);

@@ -7,18 +7,20 @@ import { attachSession } from '../../../../../agents/node/pods/runtime/docker-ex
 
 async function attach() {
   const stream = new PassThrough().resume();
-  const daemon = { isLost: false, isRunning: true };
+  const daemon = { isLost: false, isRunning: true, inspections: 0 };
   const container = {
     attach: async () => stream,
     async inspect() {
+      daemon.inspections++;
       if (daemon.isLost) throw new Error('connect ECONNREFUSED');
       return { State: { Running: daemon.isRunning }, Config: { Tty: false, OpenStdin: true } };
     },
   };
   const docker = { getContainer: () => container } as unknown as Docker;
   const options = { stdin: true, stdout: true, stderr: true, tty: false };
-  const session = await attachSession(docker, 'c1', options, new AbortController().signal);
-  return { stream, daemon, session };
+  const client = new AbortController();
+  const session = await attachSession(docker, 'c1', options, client.signal);
+  return { stream, daemon, session, client };
 }
 
 t.test('attach: succeeds when the container exits', async (t) => {
@@ -39,4 +41,12 @@ t.test('attach: fails when Docker is lost', async (t) => {
   daemon.isLost = true;
   stream.end();
   t.match(await session.exit, { kind: 'failed', message: /Docker was lost/ });
+});
+
+t.test('attach: does not poll Docker after its client has left', async (t) => {
+  const { daemon, session, client } = await attach();
+  const before = daemon.inspections;
+  client.abort();
+  t.match(await session.exit, { kind: 'failed' });
+  t.equal(daemon.inspections, before);
 });
