@@ -22,6 +22,8 @@ const SERVER_OPTIONS: ServerOptions & { readonly closeTimeout: number } = {
   noServer: true,
   clientTracking: false,
   perMessageDeflate: false,
+  // `ClientWebSocket` answers pings. The library would cut a paused client at its 61st ping.
+  autoPong: false,
   maxPayload: MESSAGE_BYTES_MAX,
   // The close message waits behind the output that a paused client has not read.
   closeTimeout: READER_PATIENCE_MS,

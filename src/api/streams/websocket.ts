@@ -24,6 +24,9 @@ export class ClientWebSocket {
   readonly #clock: Clock;
   /** Channels that are full. */
   readonly #awaited = new Set<ByteChannel>();
+  #isPongUnsent = false;
+  /** The payload of the last ping that arrived while a pong was unsent. */
+  #unansweredPing: Buffer | undefined;
 
   constructor(socket: WebSocket, connection: Duplex, protocol: string, clock: Clock) {
     this.#socket = socket;
@@ -33,6 +36,7 @@ export class ClientWebSocket {
     const controller = new AbortController();
     this.closed = controller.signal;
     socket.on('error', () => socket.terminate());
+    socket.on('ping', (payload) => this.#answerPing(payload));
     socket.once('close', (code) =>
       controller.abort(code === ABNORMAL_CLOSURE ? undefined : ORDERLY_CLOSE),
     );
@@ -116,5 +120,19 @@ export class ClientWebSocket {
       else stream.push(null);
     });
     return stream;
+  }
+
+  /**
+   * Queues one pong at a time, so that a client that pings and never reads costs no memory. Of
+   * several pings, only the last needs an answer (RFC 6455, 5.5.3).
+   */
+  #answerPing(payload: Buffer): void {
+    this.#unansweredPing = this.#isPongUnsent ? payload : undefined;
+    if (this.#isPongUnsent) return;
+    this.#isPongUnsent = true;
+    this.#socket.pong(payload, false, () => {
+      this.#isPongUnsent = false;
+      if (this.#unansweredPing !== undefined) this.#answerPing(this.#unansweredPing);
+    });
   }
 }

@@ -66,6 +66,27 @@ t.test('pod sessions: they need create, or a rule that names them', async (t) =>
   }
 });
 
+t.test("pod sessions: kubectl's port-forward tunnel needs create too", async (t) => {
+  const { server, userWith } = await withPod(t);
+  for (const [name, rules, expected] of [
+    ['auditor', [READ], 403],
+    ['forwarder', [READ, rule('create', 'pods/portforward')], 101],
+  ] as const) {
+    const { certificatePem: cert, keyPem: key } = await userWith(name, rules);
+    const ca = server.authority.certificatePem;
+    // The library refuses the slash in the name of a subprotocol, but not in a plain header.
+    const headers = { 'sec-websocket-protocol': 'SPDY/3.1+portforward.k8s.io' };
+    const url = `wss://127.0.0.1:${server.port}${PODS}/till/portforward`;
+    const socket = new WebSocket(url, { ca, cert, key, headers });
+    const { statusCode } = await new Promise<IncomingMessage>((resolve, reject) => {
+      socket.on('upgrade', resolve).on('error', reject);
+      socket.on('unexpected-response', (_, response) => resolve(response));
+    });
+    socket.terminate();
+    t.equal(statusCode, expected, name);
+  }
+});
+
 t.test('pod sessions: the verb watch opens none', async (t) => {
   const { server, userWith } = await withPod(t);
   const as = await userWith('auditor', [READ, rule('watch', '*')]);

@@ -58,6 +58,11 @@ const CONTROL_BYTES_MAX = 64 * 1024;
 /** Maximum payload of sent data frames. */
 const DATA_BYTES_MAX = 32 * 1024;
 const WINDOW_UPDATE_BYTES = 32 * 1024;
+/**
+ * Frames queued on a full socket, above which the client is not read. Writers of data wait by
+ * themselves, but replies to a client that sends and never reads would pile up.
+ */
+const QUEUED_FRAMES_MAX = 4096;
 /** The server's pings have even IDs. */
 const PROBE_ID = 2;
 
@@ -82,6 +87,8 @@ export class SpdyConnection {
   #closed = false;
   readonly #ending = new AbortController();
   #hasGoAway = false;
+  /** Frames written since the socket last had room. */
+  #queuedFrames = 0;
   /** Ends the reader's wait for room in a stream. */
   #readOn: () => void = () => undefined;
 
@@ -113,7 +120,11 @@ export class SpdyConnection {
     try {
       const reader = new FrameReader(this);
       if (head.length > 0) await reader.read(head);
-      for await (const chunk of this.#transport) await reader.read(chunk as Buffer);
+      for await (const chunk of this.#transport) {
+        await reader.read(chunk as Buffer);
+        const isFull = this.#transport.writableNeedDrain;
+        if (isFull && this.#queuedFrames > QUEUED_FRAMES_MAX) await this.#drained();
+      }
       this.#end();
     } catch (error) {
       this.#end(new SkeinError('stream-closed', messageOf(error), { cause: error }));
@@ -296,6 +307,7 @@ export class SpdyConnection {
   /** False when the socket is full. */
   #send(frame: Buffer): boolean {
     if (!this.#transport.writable) return true;
+    this.#queuedFrames = this.#transport.writableNeedDrain ? this.#queuedFrames + 1 : 0;
     return this.#transport.write(frame);
   }
 
