@@ -11,6 +11,7 @@ import { withProxies } from '../../scripts/lib/download-proxies.ts';
 
 const INSTALLED = join(import.meta.dirname, '../../node_modules/.cache/stock-programs/bin');
 const UNPACK = join(import.meta.dirname, '../../scripts/lib/unpack-debian.sh');
+const INSTALL_CONDA = join(import.meta.dirname, '../../scripts/lib/install-conda.sh');
 
 /** The path of the installed program, or else of one on the PATH. Throws with the remedy. */
 export function stockProgram(name: string): string {
@@ -28,5 +29,14 @@ export async function debianPackages(
 ): Promise<string> {
   const folder = `/var/cache/skein-test/${what}`;
   await promisify(execFile)(UNPACK, [folder, what], { env: withProxies(process.env) });
+  return folder;
+}
+
+/** Installs a program from conda-forge at the first call. Resolves with the folder of `bin`. */
+export async function condaPackages(
+  what: 'argo-cd' | 'opentofu' | 'python' | 'traefik' | 'vault',
+): Promise<string> {
+  const folder = `/var/cache/skein-test/${what}`;
+  await promisify(execFile)(INSTALL_CONDA, [folder, what], { env: withProxies(process.env) });
   return folder;
 }

@@ -7,7 +7,10 @@ const FAULTS = labs('failover', 'replication', 'durability', 'disk', 'chaos', 'a
 const STORED = labs('data-directory', 'keys', 'upgrade', 'two-machines');
 const MEMBERS = labs('membership', 'mesh', 'nat-mesh', 'workers', 'witness', 'rolled-back-disks');
 const SPLITS = labs('edge-site', 'relayed-split');
-const CLIENTS = labs('api', 'kubectl', 'applications', 'ecosystem', 'charts', 'clients', 'patroni');
+const CLIENTS = [
+  ...labs('api', 'kubectl', 'applications', 'ecosystem', 'charts', 'clients'),
+  ...labs('patroni', 'programs'),
+];
 const PODS = [...labs('conformance-node', 'kubelet', 'soak', 'autonomy'), 'test/machine/'];
 const SERVICES = labs('network', 'conformance-cluster', 'dual-stack', 'ipv6-only');
 const REPLICATED = [
