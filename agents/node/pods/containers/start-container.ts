@@ -218,7 +218,8 @@ async function fitCapabilities(
 
 /**
  * The image's accounts, if supplementalGroupsPolicy needs them. If they cannot be read, a container
- * under Merge starts with fewer groups, and one under Strict does not start.
+ * under Merge starts with fewer groups, and one under Strict does not start. After a timeout the
+ * start is retried, so that a container's groups do not depend on the node's load.
  */
 async function accountsFor(
   { runtime, clock, settings }: PodServices,
@@ -236,7 +237,7 @@ async function accountsFor(
       runtime.imageAccounts(image.id, { [LABEL.node]: settings.nodeName }, inner),
     );
   } catch (error) {
-    if (isStrict(pod) || hasCode(error, 'aborted')) throw error;
+    if (isStrict(pod) || hasCode(error, 'aborted', 'deadline-exceeded')) throw error;
     recordEvent(imageGroupsGap(messageOf(error)));
     return undefined;
   }

@@ -3,12 +3,15 @@
  * the user is given without a group. Pure.
  */
 
+import { INT32_MAX } from '../../../../src/resources/common/values-validation.ts';
 import type { Pod } from '../../../common/kinds.ts';
 import type { ImageAccounts } from '../ports.ts';
 
 /** True if Docker alone would give `user`, as `name` or `name:group`, the wrong groups. */
 export function needsAccounts(pod: Pod, user: string): boolean {
-  return isStrict(pod) !== user.includes(':');
+  // Docker reads `name:` as a user without a group.
+  const hasGroup = Boolean(user.split(':')[1]);
+  return isStrict(pod) !== hasGroup;
 }
 
 export function isStrict({ spec }: Pod): boolean {
@@ -25,14 +28,18 @@ export function withImageGroups(
   accounts: ImageAccounts,
 ): { readonly user: string; readonly groups: readonly string[] } {
   const wanted = user.split(':')[0] || '0';
-  const column = /^\d+$/.test(wanted) ? 2 : 0;
-  const [name, , , gid] = rowsOf(accounts.passwd).find((row) => row[column] === wanted) ?? [];
-  if (isStrict(pod)) return { user: `${wanted}:${gid ?? 0}`, groups: [] };
+  const [name, , , gid = ''] =
+    rowsOf(accounts.passwd).find(([login, , uid]) =>
+      isNumeric(wanted) ? Number(uid) === Number(wanted) : login === wanted,
+    ) ?? [];
+  if (isStrict(pod)) return { user: `${wanted}:${isNumeric(gid) ? gid : 0}`, groups: [] };
   if (name === undefined) return { user, groups: [] };
   // As in containerd, the group that is named after the user does not count.
   const groups = rowsOf(accounts.group)
     .filter(([group, , , members = '']) => group !== name && members.split(',').includes(name))
-    .map(([, , id = '']) => id);
+    .map(([, , id = '']) => id)
+    // Docker refuses to start a container with a larger id.
+    .filter((id) => Number(id) <= INT32_MAX);
   return { user, groups };
 }
 
@@ -41,5 +48,9 @@ function rowsOf(text: string): string[][] {
   return text
     .split('\n')
     .map((line) => line.trim().split(':'))
-    .filter(([name = '', , id = '']) => !name.startsWith('#') && /^\d+$/.test(id));
+    .filter(([name = '', , id = '']) => !name.startsWith('#') && isNumeric(id));
+}
+
+function isNumeric(text: string): boolean {
+  return /^\d+$/.test(text);
 }
