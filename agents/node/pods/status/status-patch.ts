@@ -4,6 +4,8 @@ import { isDeepStrictEqual } from 'node:util';
 import { findCondition, hasCondition } from '../../../../src/resources/common/conditions.ts';
 import type { PodCondition, PodStatus } from '../../../common/kinds.ts';
 
+type Observing = Pick<PodStatus, 'observedGeneration'>;
+
 /** The status fields that the kubelet owns. */
 const OWNED_FIELDS = [
   'observedGeneration',
@@ -43,13 +45,16 @@ export function statusPatch(
 ): object | undefined {
   const status: Record<string, unknown> = {};
   for (const field of OWNED_FIELDS) {
-    const next = desired[field];
+    const next =
+      field === 'observedGeneration' ? generationAfter(current, desired) : desired[field];
     if (same(current?.[field], next)) continue;
     status[field] =
       MERGED_LISTS.has(field) && Array.isArray(next) ? replaced(next) : (next ?? null);
   }
-  const conditions = (desired.conditions ?? []).flatMap((next) => {
-    const old = findCondition({ status: current }, next.type);
+  const conditions = (desired.conditions ?? []).flatMap((own) => {
+    const old = findCondition({ status: current }, own.type);
+    const observedGeneration = generationAfter(old, own);
+    const next = { ...own, ...(observedGeneration ? { observedGeneration } : {}) };
     return same(stripProbeTime(old), stripProbeTime(next)) ? [] : [conditionPatch(old, next)];
   });
   for (const { type } of current?.conditions ?? []) {
@@ -84,13 +89,23 @@ export function statusAfterPatch(current: PodStatus | undefined, desired: PodSta
   return { ...foreign, ...desired, conditions: [...others, ...(desired.conditions ?? [])] };
 }
 
+/**
+ * The API never clears an observedGeneration. A static pod reports none, so a value that another
+ * client gave its mirror pod must stay, or the node would repeat its patch forever.
+ */
+function generationAfter(
+  old: Observing | undefined,
+  next: Observing,
+): Observing['observedGeneration'] {
+  return next.observedGeneration ?? old?.observedGeneration;
+}
+
 /** A merge patch clears a field only with an explicit null. */
 function conditionPatch(old: PodCondition | undefined, next: PodCondition): object {
   return {
     ...next,
     ...(old?.reason && !next.reason ? { reason: null } : {}),
     ...(old?.message && !next.message ? { message: null } : {}),
-    ...(old?.observedGeneration && !next.observedGeneration ? { observedGeneration: null } : {}),
   };
 }
 

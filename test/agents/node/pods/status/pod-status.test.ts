@@ -224,3 +224,16 @@ t.test('status: a pod with hostUsers false says why it cannot start', async (t) 
   t.match(status.conditions?.[0], { type: 'PodReadyToStartContainers', status: 'False', message });
   t.match(status.containerStatuses?.[0]?.state?.waiting, { reason: 'ContainerCreating', message });
 });
+
+t.test('status: each condition has the generation that it was computed for', async (t) => {
+  const at = (generation: number) => show(newRecord(pod({}, { generation }), NOW));
+  const patch = statusPatch('uid-1', at(1), at(2)) as { status: ReturnType<typeof at> };
+  const generations = patch.status.conditions?.map(({ observedGeneration }) => observedGeneration);
+  t.strictSame(generations, [2, 2, 2, 2, 2]);
+});
+
+t.test('status: no patch tries to clear an observedGeneration, which the API keeps', async (t) => {
+  const own = show(newRecord(pod(), NOW));
+  const conditions = own.conditions?.map((one) => ({ ...one, observedGeneration: 1 }));
+  t.equal(statusPatch('uid-1', { ...own, observedGeneration: 1, conditions }, own), undefined);
+});
