@@ -1,5 +1,7 @@
 /** The warnings of a container for which Docker cannot do all that it asks. Pure. */
 
+import { podAmounts } from '../../../../src/resources/common/amounts.ts';
+import { quantityOf } from '../../../../src/resources/common/quantity.ts';
 import type { Pod } from '../../../common/kinds.ts';
 import type { EventText } from '../common/events.ts';
 import type { AnyContainer } from '../common/pod-spec.ts';
@@ -65,16 +67,15 @@ export function recursionGaps({ volumeMounts = [] }: AnyContainer): EventText[] 
   return [warning('RecursiveReadOnlyIgnored', message)];
 }
 
-/** Docker has no limit of huge pages, so only the pod's cgroup has one: the sum of all. */
-export function hugePageGaps({ spec: pod }: Pod, spec: AnyContainer): EventText[] {
-  const others = [...(pod.initContainers ?? []), ...pod.containers].filter(
-    ({ name }) => name !== spec.name,
-  );
-  const shared = Object.keys(spec.resources?.limits ?? {}).filter(
-    (name) =>
-      name.startsWith('hugepages-') &&
-      [pod, ...others].some(({ resources }) => resources?.limits?.[name] !== undefined),
-  );
+/** Docker cannot limit huge pages, so a container can use all that its pod's cgroup allows. */
+export function hugePageGaps(pod: Pod, spec: AnyContainer): EventText[] {
+  const shared = Object.entries(spec.resources?.limits ?? {})
+    .filter(([name]) => name.startsWith('hugepages-'))
+    .filter(([name, own]) => {
+      const ofPod = podAmounts(pod.spec, 'limits').get(name);
+      return ofPod !== undefined && ofPod.nanos > quantityOf(own).nanos;
+    })
+    .map(([name]) => name);
   if (shared.length === 0) return [];
   const message = `Docker cannot limit ${shared.join(', ')} for one container, so only the limit of the whole pod holds: use a pod for each container that must keep its own limit`;
   return [warning('HugePagesLimitShared', message)];

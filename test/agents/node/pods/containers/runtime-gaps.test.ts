@@ -32,6 +32,14 @@ t.test('gaps: a limit of huge pages is shared only if the pod has more of them',
   const limited = (name: string) => ({ name, resources: { limits: { 'hugepages-2Mi': '2Mi' } } });
   const main = limited('main');
   t.strictSame(hugePageGaps(pod({ containers: [main, { name: 'other' }] }), main), []);
+  const within = (limit: string) =>
+    pod({ containers: [main], resources: { limits: { 'hugepages-2Mi': limit } } });
+  t.strictSame(hugePageGaps(within('2Mi'), main), []);
+  t.equal(hugePageGaps(within('4Mi'), main).length, 1);
+  t.strictSame(
+    hugePageGaps(pod({ initContainers: [limited('init')], containers: [main] }), main),
+    [],
+  );
   t.match(hugePageGaps(pod({ containers: [main, limited('other')] }), main), [
     { reason: 'HugePagesLimitShared', message: /hugepages-2Mi/ },
   ]);
