@@ -18,6 +18,6 @@ const SUITES: Suites = {
   csi: csiSuite,
 };
 
-// CSI drivers are privileged. Docker 20.10 cannot start those on a machine that lacks a capability.
+// CSI drivers are privileged. Docker 20.10 reduces that on a machine that lacks a capability.
 const dockerd = `${DEBIAN_TESTING}/dockerd`;
 await runSuites(t, { name: 'ecosystem', dockerds: { node1: dockerd, node2: dockerd } }, SUITES);

@@ -28,7 +28,10 @@ async function setUp(t: Test) {
   const { user, groups } = identityOf('system:node:n');
   const deps = {
     client: cluster.client.as(user, groups),
-    runtime: { info: async () => ({ version: 'docker://1' }), images: async () => [] },
+    runtime: {
+      info: async () => ({ version: 'docker://1', handlers: [''], recursiveReadOnly: [] }),
+      images: async () => [],
+    },
     devices: { counts() {} },
     pressures: () => [],
     clock: cluster.clock,

@@ -2,10 +2,15 @@ import { subscribe, unsubscribe } from 'node:diagnostics_channel';
 import { mkdtemp, rm } from 'node:fs/promises';
 import { type Agent, type ClientRequest, createServer, type RequestListener } from 'node:http';
 import { tmpdir } from 'node:os';
+import { buffer } from 'node:stream/consumers';
 import { inspect } from 'node:util';
 import t, { type Test } from 'tap';
+import { pack } from 'tar-stream';
 import { createDockerRuntime } from '../../../../../agents/node/pods/runtime/docker-runtime.ts';
 import { systemClock } from '../../../../../src/lib/clock.ts';
+import { messageOf } from '../../../../../src/lib/errors.ts';
+
+type Entry = { name: string; type?: 'fifo' | 'symlink'; linkname?: string };
 
 const STARTED = 'http.client.request.start';
 
@@ -121,3 +126,30 @@ t.test(
     });
   },
 );
+
+t.test('docker: an image’s accounts are read within bounds, and leave no container', async (t) => {
+  const accountsOf = async (image: string, entry: Entry, text = '') => {
+    let isRemoved = false;
+    const socketPath = await startDaemon(t, ({ method }, response) => {
+      isRemoved = method === 'DELETE';
+      if (method !== 'GET') {
+        response.writeHead(method === 'POST' ? 201 : 204).end('{"Id":"c"}');
+        return;
+      }
+      const archive = pack();
+      archive.entry(entry, text);
+      archive.finalize();
+      void buffer(archive).then((bytes) => response.end(bytes));
+    });
+    const result = await createDockerRuntime({ socketPath })
+      .imageAccounts(image, {}, new AbortController().signal)
+      .then(({ group }) => group, messageOf);
+    t.ok(isRemoved, image);
+    return result;
+  };
+  const name = 'passwd';
+  t.equal(await accountsOf('plain', { name }, 'a:x:1:'), 'a:x:1:');
+  t.match(await accountsOf('large', { name }, 'a'.repeat(2 ** 20)), /at most 256 KiB/);
+  t.match(await accountsOf('fifo', { name, type: 'fifo' }), /not a file/);
+  t.match(await accountsOf('loop', { name, type: 'symlink', linkname: name }), /too many symbolic/);
+});

@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import t from 'tap';
 import type { Pod } from '../../../../../agents/common/kinds.ts';
 import type { AnyContainer } from '../../../../../agents/node/pods/common/pod-spec.ts';
+import type { RuntimeSecurity } from '../../../../../agents/node/pods/ports.ts';
 import { createBody } from '../../../../../agents/node/pods/runtime/docker-request.ts';
 import {
   appArmorOf,
@@ -179,4 +180,27 @@ t.test('security: unsafe sysctls are rejected', async (t) => {
   t.equal(checkPodSupported(onHost, HOST), undefined);
   onHost.spec = { ...onHost.spec, hostNetwork: true };
   t.match(checkPodSupported(onHost, HOST), { message: /not allowed with host Net enabled$/ });
+});
+
+t.test('security: a capability that is both added and dropped is dropped', async (t) => {
+  const capabilities = { add: ['ALL', 'cap_kill', 'CHOWN'], drop: ['all', 'KILL'] };
+  t.strictSame(securityOf(pod(), main({ capabilities }), image).capAdd, ['CHOWN']);
+});
+
+t.test('security: only a privileged container gets the parts of the privileged mode', async (t) => {
+  const configOf = (security: RuntimeSecurity) =>
+    createBody(
+      { name: 'c', image: 'i', labels: {}, network: 'host', ipc: 'host', pid: 'host', security },
+      { logRotation: { fileMib: 1, files: 1 }, cgroupVersion: 2 },
+    ).HostConfig;
+  const withheld = ['SYS_TIME'];
+  const reduced = configOf({ privileged: true, withheld });
+  t.has(reduced, { CapAdd: ['ALL'], CapDrop: withheld, DeviceCgroupRules: ['a *:* rwm'] });
+  t.notOk(reduced.Privileged);
+  const { CapDrop, DeviceCgroupRules, MaskedPaths, SecurityOpt } = configOf({
+    capAdd: ['ALL'],
+    withheld,
+  });
+  t.strictSame(CapDrop, withheld);
+  t.strictSame([DeviceCgroupRules, MaskedPaths, SecurityOpt], [undefined, undefined, undefined]);
 });

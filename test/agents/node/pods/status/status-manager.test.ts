@@ -3,12 +3,16 @@
 import t from 'tap';
 import type { Pod, PodStatus } from '../../../../../agents/common/kinds.ts';
 import type { Client } from '../../../../../src/client/types.ts';
+import { findCondition } from '../../../../../src/resources/common/conditions.ts';
 import { interceptClient } from '../../../../support/intercept-client.ts';
 import { VirtualClock } from '../../../../support/virtual-clock.ts';
 import { isReady } from '../support/cluster.ts';
+import { shell } from '../support/streams.ts';
 import {
   containerId,
   containersOf,
+  isGone,
+  remove,
   restarts,
   sleeper,
   type World,
@@ -104,3 +108,27 @@ function landingLate(inner: Client): Client {
   };
   return interceptClient(inner, (method) => (method === 'patch' ? patch : undefined));
 }
+
+t.test('pods: a pod can end while its init containers run again in a new sandbox', async (t) => {
+  const w = await world(t);
+  const initContainers = [{ ...shell('true'), name: 'init' }];
+  await w.node.run('job', { restartPolicy: 'OnFailure', initContainers, containers: [sleeper] });
+  const main = containerId(await w.node.podUntil('job', 'is ready', isReady));
+  const sandbox = (await containersOf(w, 'job')).find(
+    ({ id, state }) => id !== main && state === 'running',
+  );
+  const create = w.runtime.create.bind(w.runtime);
+  w.runtime.create = async (request, signal) => {
+    if (request.sandboxId) throw new Error('no space left');
+    return create(request, signal);
+  };
+  w.runtime.crash(main);
+  w.runtime.crash(sandbox?.id ?? '');
+  const isInitializing = (pod?: Pod) =>
+    findCondition({ status: pod?.status }, 'Initialized')?.status === 'False';
+  const { status } = (await w.node.podUntil('job', 'initializes again', isInitializing)) ?? {};
+  // The API refuses this step back from `terminated` unless a node writes it.
+  t.ok(status?.initContainerStatuses?.[0]?.state?.waiting);
+  await remove(w.node, 'job');
+  t.equal(await w.node.podUntil('job', 'is gone', isGone), undefined);
+});
