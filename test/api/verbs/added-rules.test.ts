@@ -83,21 +83,27 @@ t.test("pods: a node's mirror pod gets a warning", async (t) => {
   t.match(context.warnings, [/hostnameOverride: Forbidden/]);
 });
 
-t.test('pod security: a loopback host in a probe is left to stored templates', async (t) => {
-  const labels = { 'pod-security.kubernetes.io/enforce': 'baseline' };
-  await api.create('namespaces', undefined, { metadata: { name: 'strict', labels } });
-  await api.create('serviceaccounts', 'strict', { metadata: { name: 'default' } });
-  const create = (host: string, context = api.context({ user: CONTROLLER })) => {
-    const containers = [{ name: 'a', image: 'a', livenessProbe: { tcpSocket: { port: 1, host } } }];
-    const body = pod('a', { metadata: { ownerReferences: [OWNER] }, spec: { containers } });
-    return api.verbs.create(context, api.target('pods', 'strict'), body);
-  };
-  await t.rejects(create('127.0.0.1', api.context()), /probe or lifecycle host "127.0.0.1"/);
-  await t.rejects(create('192.0.2.1'), /violates PodSecurity/);
-  const made = parse(await create('127.0.0.1'));
-  made.spec.containers[0].image = 'b';
-  await t.resolves(api.update('pods', made));
-});
+t.test(
+  "pod security: a loopback host in a probe is refused, also in a controller's pod",
+  async (t) => {
+    const labels = { 'pod-security.kubernetes.io/enforce': 'baseline' };
+    await api.create('namespaces', undefined, { metadata: { name: 'strict', labels } });
+    await api.create('serviceaccounts', 'strict', { metadata: { name: 'default' } });
+    const create = (host: string, context = api.context({ user: CONTROLLER })) => {
+      const containers = [
+        { name: 'a', image: 'a', livenessProbe: { tcpSocket: { port: 1, host } } },
+      ];
+      const body = pod('a', { metadata: { ownerReferences: [OWNER] }, spec: { containers } });
+      return api.verbs.create(context, api.target('pods', 'strict'), body);
+    };
+    await t.rejects(create('127.0.0.1', api.context()), /probe or lifecycle host "127.0.0.1"/);
+    await t.rejects(create('127.0.0.1'), /probe or lifecycle host "127.0.0.1"/);
+    const namespace = await api.get('namespaces', undefined, 'strict');
+    namespace.metadata.labels['pod-security.kubernetes.io/enforce-version'] = 'v1.33';
+    await api.update('namespaces', namespace);
+    await t.resolves(create('127.0.0.1'));
+  },
+);
 
 t.test('pods: pod-level huge pages default to a limit, and the request to that', async (t) => {
   const resourcesOf = async (given: object) =>

@@ -163,14 +163,11 @@ function hostProbes(pod: PodLike): Finding | undefined {
     [livenessProbe, readinessProbe, startupProbe, lifecycle?.postStart, lifecycle?.preStop]
       .flatMap((handler) => [handler?.httpGet?.host ?? '', handler?.tcpSocket?.host ?? ''])
       .filter((host) => host !== '');
-  const finding = usesOfHost(pod, hostsOf, {
+  return usesOfHost(pod, hostsOf, {
     reason: 'probe or lifecycle host',
     words: ['probe or lifecycle host', 'probe or lifecycle hosts'],
     text: quoted,
   });
-  if (finding === undefined) return undefined;
-  const hosts = containersOf(pod).flatMap(hostsOf);
-  return { ...finding, wasAllowed: hosts.every((host) => host === '127.0.0.1' || host === '::1') };
 }
 
 type Wording = {

@@ -15,12 +15,7 @@ export type PodLike = {
 };
 
 /** A violation: a short reason, and the details. */
-export type Finding = {
-  readonly reason: string;
-  readonly detail: string;
-  /** True if an earlier release allowed it, so that stored pods and templates may have it. */
-  readonly wasAllowed?: boolean;
-};
+export type Finding = { readonly reason: string; readonly detail: string };
 
 export type Check = {
   readonly id: string;

@@ -8,7 +8,6 @@ import type { KubeObject, ResourceKind } from '../../../resources/types.ts';
 import { objectKey } from '../../../store/keys.ts';
 import type { ApiContext } from '../../objects/context.ts';
 import { forbidden, invalid, subjectOf } from '../../status.ts';
-import { isDerivedWrite } from '../derived-writes.ts';
 import { rulesOf, templateIn, templatePath } from '../look-up.ts';
 import type { AdmissionPlugin, AdmissionRequest } from '../types.ts';
 import type { PodLike } from './check.ts';
@@ -57,8 +56,7 @@ function validatePod(request: AdmissionRequest): void {
   if (request.old !== undefined && imagesOf(request.old as Pod) === imagesOf(pod)) return;
   const findings = evaluatePod(policy.enforce, pod);
   request.context.annotate?.(`${NOTES}enforce-policy`, standardText(policy.enforce));
-  const isFromStored = request.old !== undefined || isDerivedWrite(request, pod);
-  if (findings.some(({ wasAllowed }) => !(wasAllowed && isFromStored))) {
+  if (findings.length > 0) {
     const why = `violates PodSecurity "${standardText(policy.enforce)}": ${findingsText(findings)}`;
     throw forbidden(subjectOf(target), pod.metadata.name, why);
   }
