@@ -1,6 +1,7 @@
 /** /livez, /readyz and /healthz: plain text, one line per check when asked for more. */
 
 import { messageOf } from '../../lib/errors.ts';
+import type { Reading } from '../../lib/instruments.ts';
 import type { Exchange } from './exchange.ts';
 import { sendText } from './respond.ts';
 
@@ -13,6 +14,7 @@ export type HealthCheck = {
 };
 
 const PATHS: ReadonlySet<string> = new Set(['/livez', '/readyz', '/healthz']);
+const PING: HealthCheck = { name: 'ping', of: 'live', check: () => undefined };
 
 /** The endpoint and the single check (may be empty) of a path, or undefined. */
 export function healthPath(
@@ -35,10 +37,10 @@ export function serveHealth(
   const { query, response } = exchange;
   const excluded = query.all('exclude');
   const chosen = checks.filter(
-    ({ name, of }) =>
-      (of === 'live' || endpoint !== '/livez') &&
-      (only === '' || only === name) &&
-      !excluded.includes(name),
+    (check) =>
+      decides(check, endpoint) &&
+      (only === '' || only === check.name) &&
+      !excluded.includes(check.name),
   );
   if (only !== '' && only !== 'ping' && chosen.length === 0) {
     sendText(response, 404, '404 page not found\n');
@@ -56,6 +58,19 @@ export function serveHealth(
   else if (query.flag('verbose')) {
     sendText(response, 200, `${lines.join('\n')}\n${name} check passed\n`);
   } else sendText(response, 200, 'ok');
+}
+
+/** Runs the checks of every endpoint. A reading is 1 or 0, the check's name, and the endpoint's. */
+export function healthReadings(checks: readonly HealthCheck[]): Reading[] {
+  return [PING, ...checks].flatMap((check) => {
+    const value = outcomeOf(check) === undefined ? 1 : 0;
+    const endpoints = [...PATHS].filter((endpoint) => decides(check, endpoint));
+    return endpoints.map((endpoint): Reading => [value, check.name, endpoint.slice(1)]);
+  });
+}
+
+function decides({ of }: HealthCheck, endpoint: string): boolean {
+  return of === 'live' || endpoint !== '/livez';
 }
 
 /** A check that throws has failed. */

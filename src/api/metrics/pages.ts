@@ -1,10 +1,10 @@
-/** Serves `/metrics` and `/state-metrics`, under a time budget and with backpressure. */
+/** Serves the API's metrics pages, under a time budget and with backpressure. */
 
 import type { Writable } from 'node:stream';
 import type { NodeLeaseReaders } from '../../contracts/node-leases.ts';
 import type { Clock } from '../../lib/clock.ts';
 import { TimeBudget } from '../../lib/event-loop/time-budget.ts';
-import { METRICS_TYPE, type Metric, type Reading } from '../../lib/instruments.ts';
+import { Instruments, METRICS_TYPE, type Metric, type Reading } from '../../lib/instruments.ts';
 import type { Component, Registry } from '../../lib/metrics.ts';
 import { findCondition } from '../../resources/common/conditions.ts';
 import type { APIService } from '../../resources/generated/kinds.ts';
@@ -16,6 +16,7 @@ import { versionInfo } from '../discovery/version.ts';
 import { drained } from '../http/drain.ts';
 import type { Exchange } from '../http/exchange.ts';
 import { compressInto } from '../http/gzip.ts';
+import { type HealthCheck, healthReadings } from '../http/health.ts';
 import { commonHeaders, GZIP_HEADERS } from '../http/respond.ts';
 import type { StateResource } from '../state-metrics/families.ts';
 import { badRequest } from '../status.ts';
@@ -25,6 +26,8 @@ export type MetricsPagesComponents = {
   readonly store: Pick<StoreReader, 'count' | 'view'>;
   readonly catalog: KindCatalog;
   readonly clock: Clock;
+  /** Default: none. */
+  readonly health?: readonly HealthCheck[];
   /** True while this node runs the controllers. Default: never. */
   readonly leads?: () => boolean;
   /** For the metrics of replicated volumes. Default: the cluster's id is empty, and all nodes are up. */
@@ -78,6 +81,12 @@ const UNAVAILABLE: Metric = {
   help: '1 for an APIService that is not available.',
   labels: ['name'],
 };
+const HEALTH: Metric = {
+  name: 'kubernetes_healthcheck',
+  type: 'gauge',
+  help: '1 if a check of /livez, /readyz or /healthz passes at this scrape, else 0.',
+  labels: ['name', 'type'],
+};
 
 /** The metrics pages of one server. */
 export class MetricsPages {
@@ -110,6 +119,10 @@ export class MetricsPages {
     const { metrics, store, clock, leads, leaseReaders } = this.#components;
     if (path === '/metrics') {
       await stream(exchange, await metrics.page(componentOf(exchange)), clock);
+    } else if (path === '/metrics/slis') {
+      const page = new Instruments();
+      page.collect(HEALTH, () => healthReadings(this.#components.health ?? []));
+      await stream(exchange, page.text(), clock);
     } else if (path === '/state-metrics') {
       const { stateMetrics } = await import('../state-metrics/page.ts');
       const { volumeContext = { cluster: '' }, stateResources } = this.#components;

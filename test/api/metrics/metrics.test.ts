@@ -12,7 +12,9 @@ const HOME = '/api/v1/namespaces/default';
 const APPLY = { 'content-type': 'application/apply-patch+yaml' };
 
 let leads = false;
-const server = await startServer(t, { leads: () => leads });
+let notReady: string | undefined;
+const health = [{ name: 'store', of: 'ready', check: () => notReady }] as const;
+const server = await startServer(t, { leads: () => leads, health });
 await server.createNamespace();
 const page = async (query = '') => (await server.ask(`/metrics${query}`)).text;
 
@@ -103,4 +105,21 @@ t.test('metrics: series beyond the limit are merged', async (t) => {
   const instruments = new Instruments();
   for (let n = 0; n < SERIES_MAX + 3; n++) instruments.of(metric, `${n}`).add();
   t.equal([...instruments.text()].at(-1), 'm{l="other"} 3\n');
+});
+
+t.test('metrics: the page of SLIs has the current result of each health check', async (t) => {
+  const samples = async () => (await page('/slis')).match(/^kubernetes_healthcheck.*/gm);
+  const expected = (store: number) => [
+    'kubernetes_healthcheck{name="ping",type="livez"} 1',
+    'kubernetes_healthcheck{name="ping",type="readyz"} 1',
+    'kubernetes_healthcheck{name="ping",type="healthz"} 1',
+    `kubernetes_healthcheck{name="store",type="readyz"} ${store}`,
+    `kubernetes_healthcheck{name="store",type="healthz"} ${store}`,
+  ];
+  t.strictSame(await samples(), expected(1));
+  notReady = 'no leader';
+  t.teardown(() => {
+    notReady = undefined;
+  });
+  t.strictSame(await samples(), expected(0));
 });
