@@ -4,6 +4,7 @@
 
 import { runYielding, TimeBudget } from '../../lib/event-loop/time-budget.ts';
 import { statusParts, takeMetadata } from '../../resources/common/declare-kind.ts';
+import { checkStructure } from '../../resources/common/decode.ts';
 import { sameMeaning } from '../../resources/common/equality.ts';
 import { invalid as invalidField } from '../../resources/common/field-errors.ts';
 import { nextCount } from '../../resources/common/int64.ts';
@@ -228,7 +229,7 @@ async function planStatus(
 function withStatusOf(kind: ResourceKind, old: KubeObject, given: KubeObject): KubeObject {
   const object = { ...old, metadata: { ...old.metadata } };
   carryField(object, given, 'status');
-  if (kind.custom === undefined) keepStatusObject(object, old);
+  if (kind.custom === undefined) keepStatusObject(kind, object, old);
   // Controllers may update metadata together with the status.
   takeMetadata(object.metadata, given.metadata, statusParts(kind));
   return object;
@@ -318,8 +319,12 @@ function carryField(object: KubeObject, from: KubeObject, field: string): void {
  * Built-in kinds always have a status: if the client omits it, the kind restores the fields that
  * must stay.
  */
-function keepStatusObject(object: WithStatus, old: WithStatus): void {
-  if (old.status !== undefined) object.status ??= {};
+function keepStatusObject(kind: ResourceKind, object: WithStatus, old: WithStatus): void {
+  if (old.status === undefined || object.status !== undefined) return;
+  // Decoding gives the empty status its required fields.
+  const blank = { status: {} };
+  checkStructure(blank, kind.schema);
+  object.status = blank.status;
 }
 
 /** Increments the generation on changes outside of metadata and status. */

@@ -71,6 +71,8 @@ export const endpointSliceKind = declareKind<EndpointSlice>({
   prepareUpdate: (slice, old) => countGeneration(generationFields(slice), generationFields(old)),
   validate: validateEndpointSlice,
   validateUpdate: validateEndpointSliceUpdate,
+  warnings: ({ addressType }) =>
+    addressType === 'FQDN' ? ['spec.addressType: FQDN endpoints are deprecated'] : [],
   columns: [
     NAME_COLUMN,
     column('AddressType', 'Kind of the addresses.'),

@@ -118,8 +118,8 @@ const KNOWN: readonly Known[] = [
   },
 
   {
-    why: 'YAML may spell a character as a pair of surrogates, as JSON does',
-    theirs: /invalid Unicode character escape/,
+    why: 'YAML may have the escapes of JSON for a slash and for surrogates',
+    theirs: /invalid Unicode character escape|found unknown escape character/,
   },
   {
     why: 'an apply may give bytes as a list of numbers, as other writes may',
@@ -220,7 +220,19 @@ const KNOWN: readonly Known[] = [
     ours: /Pod QOS Class may not change/,
   },
 
+  {
+    why: "Kubernetes 1.34 drops a container's own restartPolicy from a template, unchecked",
+    theirs: ACCEPTED,
+    ours: /containers\[\d+\]\.restartPolicy\w*(\[\d+\][\w.]*)?: /,
+  },
+
   // What is recorded or repeated.
+  {
+    why: 'the zero time means unset, so Skein stamps the transition of a phase; upstream answers with null',
+    request: /0001-01-01/,
+    place: /lastPhaseTransitionTime$/,
+    theirs: /^null$/,
+  },
   {
     why: 'Skein omits the key of a map from the path of an unknown field',
     request: /customresourcedefinitions/,

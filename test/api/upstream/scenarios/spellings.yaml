@@ -31,10 +31,16 @@ numbers that JSON cannot hold:
       apiVersion: v1
       kind: ConfigMap
       metadata: { name: a, generation: -.inf }
+  - apply configmaps/a?fieldManager=one: |
+      apiVersion: v1
+      kind: ConfigMap
+      metadata: { name: a }
+      data: { a: 1e999 }
 
 counts that a status always has:
   - POST policy/v1/poddisruptionbudgets: { metadata: { name: a }, spec: { minAvailable: 1 } }
   - merge policy/v1/poddisruptionbudgets/a/status: { status: { disruptionsAllowed: null, expectedPods: 1 } }
+  - merge policy/v1/poddisruptionbudgets/a/status: { status: null }
 
 the answer to a delete:
   - POST /apis/storage.k8s.io/v1/storageclasses: { metadata: { name: a }, provisioner: example.com/a }
@@ -163,3 +169,6 @@ the conditions of a policy are validated:
         validations: [{ expression: 'true' }]
   - merge /apis/admissionregistration.k8s.io/v1/validatingadmissionpolicies/a/status:
       status: { conditions: [{ type: A, status: 'True', reason: A }] }
+
+an EndpointSlice of names is deprecated:
+  - POST discovery.k8s.io/v1/endpointslices: { metadata: { name: a }, addressType: FQDN, endpoints: [{ addresses: [a.example.com] }] }
