@@ -8,8 +8,8 @@ import { type ScalarTag, Schema } from 'yaml';
 import { type Int64, toInt64 } from './exact-json.ts';
 
 const INTEGER = /^[-+]?(?:0[bB][01_]+|0[xX][0-9a-fA-F_]+|0[oO]?[0-7_]+|[1-9][0-9_]*)$/;
-/** Other floats are the same in YAML 1.2. */
-const FLOAT_WITH_UNDERSCORES = /^[-+]?[0-9][0-9_]*(?:\.[0-9_]*)?(?:[eE][-+]?[0-9]+)?$/;
+/** `.inf` and `.nan` are the same in YAML 1.2. */
+const FLOAT = /^[-+]?(?:[0-9][0-9_]*(?:\.[0-9_]*)?|\.[0-9]+)(?:[eE][-+]?[0-9]+)?$/;
 
 const scalar = (tag: string, test: RegExp, resolve: (text: string) => unknown): ScalarTag => ({
   tag: `tag:yaml.org,2002:${tag}`,
@@ -21,8 +21,8 @@ const scalar = (tag: string, test: RegExp, resolve: (text: string) => unknown): 
 const WORDS_OF_1_1: readonly ScalarTag[] = [
   scalar('bool', /^(?:[yY]|yes|Yes|YES|on|On|ON)$/, () => true),
   scalar('bool', /^(?:[nN]|no|No|NO|off|Off|OFF)$/, () => false),
-  scalar('int', INTEGER, integerOf),
-  scalar('float', FLOAT_WITH_UNDERSCORES, (text) => Number(text.replaceAll('_', ''))),
+  scalar('int', INTEGER, (text) => finiteOr(integerOf(text), text)),
+  scalar('float', FLOAT, (text) => finiteOr(Number(text.replaceAll('_', '')), text)),
   // Strings to Kubernetes, but not to other parsers: defined here so that they are written in
   // quotes.
   scalar('timestamp', /^\d{4}-\d\d?-\d\d?(?:[Tt ]|$)/, (text) => text),
@@ -38,6 +38,11 @@ export const KUBERNETES_YAML: Schema = new Schema({
   schema: 'core',
   customTags: (core) => [...WORDS_OF_1_1, ...core, 'merge'],
 });
+
+/** A number that overflows stays a string, as in Go. A commit's short hash may be `123e456`. */
+function finiteOr(number: Int64, text: string): Int64 | string {
+  return typeof number === 'bigint' || Number.isFinite(number) ? number : text;
+}
 
 function integerOf(text: string): Int64 {
   const digits = text.replace(/^[-+]/, '').replaceAll('_', '');

@@ -51,7 +51,7 @@ export function parseYaml(text: string): YamlOutcome {
     const alias = text.includes('*') ? unresolvedAliasIn(document) : undefined;
     if (alias !== undefined)
       return { kind: 'failed', why: placed(UNRESOLVED_ALIAS, lineAt(alias)) };
-    const infinite = /\.(inf|nan)|\de\+?\d{3}/i.test(text) ? nonFiniteIn(document) : undefined;
+    const infinite = /\.(inf|nan)\b/i.test(text) ? nonFiniteIn(document) : undefined;
     if (infinite !== undefined) {
       return { kind: 'failed', why: `json: unsupported value: ${infinite}` };
     }
@@ -68,20 +68,12 @@ export function parseYaml(text: string): YamlOutcome {
   }
 }
 
-/**
- * Go's name of the first `.inf` or `.nan`, which JSON cannot hold. Numbers that overflow, such as
- * `1e999`, become strings in `document`, as in Go.
- */
+/** Go's name of the first `.inf` or `.nan`, which JSON cannot hold. */
 function nonFiniteIn(document: Document): string | undefined {
   let found: string | undefined;
   visit(document, {
-    Scalar(_key, node) {
-      const { value, source = '' } = node;
+    Scalar(_key, { value }) {
       if (typeof value !== 'number' || Number.isFinite(value)) return undefined;
-      if (/\d/.test(source)) {
-        node.value = source;
-        return undefined;
-      }
       found = Number.isNaN(value) ? 'NaN' : `${value > 0 ? '+' : '-'}Inf`;
       return visit.BREAK;
     },
