@@ -43,8 +43,8 @@ export function readConfiguration(target: Target, { body, isManifest }: Configur
   if (kind.custom === undefined) requireFewListed(body);
   const faults: string[] = [];
   findFaults(mergeTypeOf(version), body, [], faults);
-  // Skein's own manifests are decoded strictly after the merge. They stay applied whatever their
-  // status holds.
+  // Skein's own manifests skip this check, so that a fault in their status, which is ignored, does
+  // not stop them. Strict decoding after the merge finds the unknown fields in their other parts.
   if (faults.length === 0 && kind.custom === undefined && !isManifest) {
     faults.push(...deeperFaults(target, body));
   }

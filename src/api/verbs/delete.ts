@@ -98,10 +98,10 @@ export function deletionPlanner(request: VerbRequest, options: Deletion): Planne
     // Only metadata changes, unless the kind changes more.
     const before = stored.object as KubeObject;
     const object = prepareDelete === undefined ? withOwnMetadata(before) : cloneJson(before);
-    // The garbage collector ignores Events, so it would never remove its finalizers from one.
-    if (target.kind.custom !== undefined || target.kind.kind !== 'Event') {
-      applyPropagation(object, propagation ?? defaultPropagation(request, old));
-    }
+    // The garbage collector ignores Events, so a delete removes its finalizers from one.
+    const isEvent = target.kind.custom === undefined && target.kind.kind === 'Event';
+    const policy = isEvent ? 'Background' : (propagation ?? defaultPropagation(request, old));
+    applyPropagation(object, policy);
     if (old.metadata.deletionTimestamp === undefined) {
       prepareDelete?.(object, { nowIso: nowIso(verbs.clock) });
     }

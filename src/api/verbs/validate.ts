@@ -4,17 +4,20 @@
  */
 
 import { TimeBudget } from '../../lib/event-loop/time-budget.ts';
+import { checkStructure } from '../../resources/common/decode.ts';
+import { sameJson } from '../../resources/common/equality.ts';
 import {
   fieldErrorsMessage,
   fieldErrorText,
   listedErrors,
 } from '../../resources/common/field-errors.ts';
-import type { FieldError, KubeObject, Validators } from '../../resources/types.ts';
+import type { FieldError, KubeObject, ResourceKind, Validators } from '../../resources/types.ts';
 import { isDerivedWrite } from '../admission/derived-writes.ts';
 import type { VerbRequest } from '../admission/types.ts';
 import { findErrors } from '../evaluation/evaluate.ts';
 import { collectErrors } from '../evaluation/tasks.ts';
 import { warnOnce } from '../objects/context.ts';
+import { cloneJson } from '../objects/json.ts';
 import { invalid, subjectOf } from '../status.ts';
 
 /** Rejects with 422, one cause per error of a new object. */
@@ -60,7 +63,33 @@ export async function refuseChange(
   validator: ChangeValidator,
   { object, old }: ObjectChange,
 ): Promise<void> {
-  const { verbs, context, target } = request;
+  const errors = await addedErrors(request, validator, { object, old });
+  if (errors.length === 0) return;
+  // Decoding corrects some values that earlier releases stored, such as invalid times. The client
+  // did not ask for that, so it must not count as a change of an immutable field.
+  const corrected = correctedForm(request.target.kind, old);
+  if (corrected !== undefined) {
+    const remaining = await addedErrors(request, validator, { object, old: corrected });
+    if (remaining.length === 0) return;
+  }
+  refuse(request, object, errors);
+}
+
+/** A stored object of a built-in kind as it would be decoded today; undefined if it is the same. */
+function correctedForm(kind: ResourceKind, stored: KubeObject): KubeObject | undefined {
+  if (kind.custom !== undefined) return undefined;
+  const copy = cloneJson(stored);
+  checkStructure(copy, kind.schema);
+  kind.defaults?.(copy);
+  return sameJson(copy, stored) ? undefined : copy;
+}
+
+/** The errors that refuse a change. Warns of the excused ones. */
+async function addedErrors(
+  { verbs, context, target }: VerbRequest,
+  validator: ChangeValidator,
+  { object, old }: ObjectChange,
+): Promise<readonly FieldError[]> {
   const timeBudget = new TimeBudget(verbs.clock);
   const errorsOf = (state: KubeObject) =>
     typeof validator === 'string'
@@ -70,14 +99,11 @@ export async function refuseChange(
   const excused = found.filter(({ onUpdate }) => onUpdate === 'excused');
   for (const error of listedErrors(excused)) warnOnce(context, fieldErrorText(error));
   const errors = found.filter(({ onUpdate }) => onUpdate !== 'excused');
-  if (errors.every(({ onUpdate }) => onUpdate === 'refused'))
-    return refuse(request, object, errors);
+  if (errors.every(({ onUpdate }) => onUpdate === 'refused')) return errors;
   if (timeBudget.isSpent) await timeBudget.yieldNow();
   const before = new Set((await errorsOf(old)).map(fieldErrorText));
-  refuse(
-    request,
-    object,
-    errors.filter((error) => error.onUpdate === 'refused' || !before.has(fieldErrorText(error))),
+  return errors.filter(
+    (error) => error.onUpdate === 'refused' || !before.has(fieldErrorText(error)),
   );
 }
 
