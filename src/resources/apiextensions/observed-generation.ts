@@ -12,7 +12,7 @@ export const SERVER_CONDITIONS: ReadonlySet<string> = new Set([
 ]);
 
 /** The status, marked as describing `generation` of its definition. */
-export function observedAt(status: Status, generation: number | undefined): Status {
+export function observedAt(status: Status, generation: Status['observedGeneration']): Status {
   if (generation === undefined) return status;
   const observed = { observedGeneration: generation };
   const conditions = (status.conditions ?? []).map((one) =>
