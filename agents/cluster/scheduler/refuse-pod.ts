@@ -45,6 +45,7 @@ async function report(
     status: 'False',
     reason: 'Unschedulable',
     message,
+    observedGeneration: pod.metadata.generation,
     lastProbeTime: null,
     lastTransitionTime: since,
   };

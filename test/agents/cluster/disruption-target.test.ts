@@ -71,7 +71,10 @@ for (const [name, reason, remove] of REMOVALS) {
     const made = () => cluster.list('Pod').filter(({ metadata }) => metadata.name !== 'urgent');
     await cluster.until('failed or replaced', () => hasFailed() || made().length === 2, 60_000);
     const removed = await cluster.client.get('Pod', pod.metadata);
-    t.equal(findCondition(removed, 'DisruptionTarget')?.reason, reason);
+    const target = findCondition(removed, 'DisruptionTarget');
+    t.equal(target?.reason, reason);
+    const isByController = reason !== undefined && reason !== 'EvictionByEvictionAPI';
+    t.equal(target?.observedGeneration, isByController ? removed.metadata.generation : undefined);
     t.equal(hasFailed(), reason === undefined);
   });
 }

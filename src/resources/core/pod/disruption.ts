@@ -33,7 +33,16 @@ const TYPE = 'DisruptionTarget';
 export function withDisruption(pod: Pod, disruption: PodDisruption, nowIso: string): Pod {
   const { phase, conditions = [] } = pod.status ?? {};
   if (phase === 'Succeeded' || phase === 'Failed' || isConditionTrue(pod, TYPE)) return pod;
-  const condition = { type: TYPE, status: 'True', ...disruption, lastTransitionTime: nowIso };
+  const { generation } = pod.metadata;
+  // In Kubernetes the controllers name the generation that they saw, and the eviction API does not.
+  const isObserved = generation !== undefined && disruption.reason !== 'EvictionByEvictionAPI';
+  const condition = {
+    type: TYPE,
+    status: 'True',
+    ...disruption,
+    ...(isObserved ? { observedGeneration: generation } : {}),
+    lastTransitionTime: nowIso,
+  };
   const others = conditions.filter(({ type }) => type !== TYPE);
   return { ...pod, status: { ...pod.status, conditions: [...others, condition] } };
 }

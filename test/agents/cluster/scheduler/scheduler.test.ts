@@ -59,6 +59,7 @@ t.test(
     const refused = second();
     t.match(refused && findCondition(refused, 'PodScheduled'), {
       reason: 'Unschedulable',
+      observedGeneration: 1,
       message:
         '0/1 nodes are available: 1 Insufficient cpu. preemption: 0/1 nodes are available: 1 No preemption victims found for incoming pod.',
     });
