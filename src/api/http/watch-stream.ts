@@ -211,7 +211,7 @@ export class FrameEncoder {
         kind: 'Table',
         apiVersion: `meta.k8s.io/${metaVersion}`,
         metadata: { resourceVersion: String(revision) },
-        columnDefinitions: [],
+        columnDefinitions: null,
         rows: [{ cells: [], object: partial }],
       }),
     );

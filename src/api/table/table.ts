@@ -74,7 +74,7 @@ export function tableHead(
   metadata: string,
   withColumns: boolean,
 ): string {
-  const columns = withColumns ? columnsJson(options.kind) : '[]';
+  const columns = withColumns ? columnsJson(options.kind) : 'null';
   return `{"kind":"Table","apiVersion":"meta.k8s.io/${options.metaVersion}","metadata":${metadata},"columnDefinitions":${columns},"rows":[`;
 }
 

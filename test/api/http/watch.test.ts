@@ -69,10 +69,14 @@ t.test('watch: tables have their columns once, bookmarks keep their annotation',
   t.match(first, { type: 'ADDED', object: { kind: 'Table', rows: [{ cells: ['a'] }] } });
   t.ok(first.object.columnDefinitions.length > 0);
   const second = await watcher.next();
-  t.match(second, { object: { columnDefinitions: { length: 0 }, rows: [{ cells: ['b'] }] } });
+  const got = (await server.ask(`${CM}/b`, { headers: { accept } })).body;
+  // The last cell is the age, which may have changed in between.
+  for (const { rows } of [got, second.object]) rows[0].cells.pop();
+  t.strictSame(second.object, { ...got, columnDefinitions: null });
   const mark = await watcher.next();
   t.match(mark, { type: 'BOOKMARK', object: { kind: 'Table' } });
   t.equal(mark.object.rows[0].object.metadata.annotations['k8s.io/initial-events-end'], 'true');
+  t.equal(mark.object.columnDefinitions, null);
 });
 
 t.test('watch: tables of volumes end with Copies once a ReplicatedVolume exists', async (t) => {
@@ -117,7 +121,7 @@ t.test('watch: tables that wake together get their own columns and objects', asy
   const seen: string[] = [];
   for (const watcher of [...early, late]) {
     const { rows, columnDefinitions } = (await watcher.next()).object;
-    seen.push(`${rows[0].cells[0]} ${rows[0].object.kind} ${columnDefinitions.length}`);
+    seen.push(`${rows[0].cells[0]} ${rows[0].object.kind} ${columnDefinitions?.length ?? 0}`);
   }
   t.same(seen, ['b ConfigMap 0', 'b ConfigMap 0', 'b PartialObjectMetadata 0', 'b ConfigMap 3']);
 });
