@@ -3,6 +3,7 @@
  * with flow schema and priority level.
  */
 
+import type { ServerResponse } from 'node:http';
 import type { ResourceKind } from '../../resources/types.ts';
 import type { Attributes } from '../auth/authorizer.ts';
 import type { FlowControl, Pass } from '../flow-control/flow-control.ts';
@@ -26,7 +27,7 @@ const LONG_RUNNING: ReadonlySet<string> = new Set([
  * True for requests such as exec, log and proxy. They have no time limit, so they take no flow
  * control seats. A watch is not included: it holds seats, but only while it starts.
  */
-export function isLongRunning({ subresource }: ResourceRequest): boolean {
+export function isLongRunning({ subresource }: Pick<ResourceRequest, 'subresource'>): boolean {
   return subresource !== '' && LONG_RUNNING.has(subresource);
 }
 
@@ -38,6 +39,11 @@ export class FlowGate {
   constructor(control: FlowControl, estimator: WorkEstimator) {
     this.#control = control;
     this.#estimator = estimator;
+  }
+
+  /** Adds the headers of the request's flow to its response, without taking seats. */
+  mark(response: ServerResponse, request: PathRequest): void {
+    markFlow(response, this.#control.classify(request).headers);
   }
 
   /** Takes seats for a non-resource request. May reject with 429. */

@@ -25,13 +25,16 @@ import { Query } from '../http/query.ts';
 import { sendStatus, sendValue } from '../http/respond.ts';
 import type { RequestMetrics, RouteLabels } from '../metrics/request-metrics.ts';
 import { confineToSite } from '../sites/site-route.ts';
-import { failure, toApiError } from '../status.ts';
+import { badRequest, failure, toApiError } from '../status.ts';
 import type { UserInfo } from '../types.ts';
-import { attributesOf } from './attributes.ts';
+import { attributesOf, methodVerb } from './attributes.ts';
+import { deadlineError, deadlineOf } from './deadline.ts';
+import type { FlowGate } from './flow-gate.ts';
 import type { Router } from './router.ts';
 
 export type HandlerComponents = {
   readonly router: Router;
+  readonly flows: Pick<FlowGate, 'mark'>;
   readonly authenticator: Authenticator;
   /** Authorizes impersonation. */
   readonly authorizer: Authorizer;
@@ -53,11 +56,16 @@ export type HandlerOptions = {
   readonly requestsMax: number;
   /** Maximum of concurrent watches and streams. */
   readonly longRequestsMax: number;
+  /** The longest deadline. The query parameter `timeout` can shorten it. */
   readonly requestTimeoutMs: number;
 };
 
 type IncomingRequest = Pick<Exchange, 'request' | 'response' | 'path' | 'query'>;
-type OpenPath = (asked: IncomingRequest) => void | Promise<void>;
+type OpenPath = (
+  asked: IncomingRequest,
+  sender: UserInfo,
+  trail: AuditTrail | undefined,
+) => void | Promise<void>;
 
 /** Handles requests and upgrades of one server. */
 export class RequestHandler implements Handler {
@@ -117,11 +125,13 @@ export class RequestHandler implements Handler {
       return;
     }
     const controller = new AbortController();
-    const slot = this.#occupy(controller, asked);
+    const deadline = deadlineOf(asked, this.#options.requestTimeoutMs);
+    const slot = this.#occupy(controller, asked, deadline.ms);
     let trail: AuditTrail | undefined;
     try {
       const sender = await this.#authenticate(asked, link);
       trail = this.#follow(asked, sender);
+      if (deadline.refusal !== undefined) throw badRequest(deadline.refusal);
       if (sender === undefined) throw this.#refusal(request, warnings);
       requireAccess(request, warnings);
       const servedAs = this.#servedAs(sender, request);
@@ -181,9 +191,11 @@ export class RequestHandler implements Handler {
     try {
       const user = await this.#components.authenticator.authenticateAtOpenPath(request);
       trail = this.#follow(asked, user);
+      const { refusal } = deadlineOf(asked, this.#options.requestTimeoutMs);
+      if (refusal !== undefined) throw badRequest(refusal);
       if (user === undefined) throw this.#refusal(request, warnings);
       requireAccess(request, warnings);
-      await open(asked);
+      await open(asked, user, trail);
     } catch (error) {
       // This also catches the error when an identity provider does not answer.
       sendStatus(response, toApiError(error).status, warnings);
@@ -223,10 +235,24 @@ export class RequestHandler implements Handler {
     const gate = this.#components.console;
     if (gate?.isStatic(path)) return (asked) => gate.serveStatic(asked);
     if (path !== '/version' && path !== '/version/') return undefined;
-    return ({ request: { method }, response }) => {
-      if (method === 'GET' || method === 'HEAD') sendValue(response, 200, this.#version);
-      else sendStatus(response, wrongMethod().status);
-    };
+    return (asked, sender, trail) => this.#serveVersion(asked, sender, trail);
+  }
+
+  /**
+   * The response names the flow of its user, as any other does. It takes no seat, because the
+   * console reads a 429 here as a failed server, and the answer costs no more than a rejection.
+   */
+  async #serveVersion(
+    { request, response, path }: IncomingRequest,
+    sender: UserInfo,
+    trail: AuditTrail | undefined,
+  ): Promise<void> {
+    const user = await this.#servedAs(sender, request);
+    if (user !== sender) trail?.impersonates(user);
+    const verb = methodVerb(request);
+    this.#components.flows.mark(response, { user, verb, path });
+    if (verb !== 'get') throw wrongMethod();
+    sendValue(response, 200, this.#version);
   }
 
   #servedAs(sender: UserInfo, request: IncomingMessage): UserInfo | Promise<UserInfo> {
@@ -235,14 +261,11 @@ export class RequestHandler implements Handler {
   }
 
   /** Counts the request among those in progress and starts its deadline. */
-  #occupy(controller: AbortController, { request, response }: IncomingRequest) {
+  #occupy(controller: AbortController, { request, response }: IncomingRequest, deadlineMs: number) {
     const { clock } = this.#components;
-    const { requestTimeoutMs, longRequestsMax } = this.#options;
+    const { longRequestsMax } = this.#options;
     const expire = () => {
-      const error = new SkeinError(
-        'deadline-exceeded',
-        `the request did not complete within ${requestTimeoutMs} ms`,
-      );
+      const error = deadlineError(request, deadlineMs);
       controller.abort(error);
       // Work that ignores the signal must not leave the client without a response.
       sendStatus(response, toApiError(error).status);
@@ -253,7 +276,7 @@ export class RequestHandler implements Handler {
       abandonBody(request, error);
     };
     const onClosing = () => controller.abort(shutdownError());
-    const timer = clock.after(requestTimeoutMs, expire);
+    const timer = clock.after(deadlineMs, expire);
     response.once('close', onClose);
     const cuttingId = this.#cutting.add(onClosing);
     let leave: () => void = () => void this.#short--;
@@ -297,6 +320,9 @@ export class RequestHandler implements Handler {
         'a request failed inside the API server',
       );
     }
+    // The deadline has sent its 504 already. A second status would close the connection, on which
+    // the client may be sending its next request.
+    if (response.writableEnded) return;
     sendStatus(response, status, warnings);
   }
 }

@@ -134,6 +134,7 @@ function createHandler(
   const { kinds, verbs, store, clock, logger, metrics, authenticator, authorizer } = components;
   const catalog = new KindCatalog('generation' in kinds ? kinds : fixedKinds(kinds));
   const { health = [] } = components;
+  const flows = new FlowGate(flowControl, new WorkEstimator(store));
   const router = new Router({
     aggregator: components.aggregator,
     openSite: components.openSite,
@@ -168,11 +169,12 @@ function createHandler(
     diagnostics: components.diagnostics ?? { serveWhy: notServed, servePath: notServed },
     clock,
     health,
-    flows: new FlowGate(flowControl, new WorkEstimator(store)),
+    flows,
   });
   return new RequestHandler(
     {
       router,
+      flows,
       authenticator,
       authorizer,
       logger,

@@ -167,3 +167,30 @@ t.test('flow control: a slowly arriving body takes no seat', async (t) => {
   await server.until(async () => Number(await inflight()) >= 4);
   t.equal((await server.ask(PODS, { as: calm })).code, 200);
 });
+
+t.test('flow control: /version names the flow of its user, and needs no seat', async (t) => {
+  const gate = gated();
+  const server = await startServer(t, { wrap: gate.wrap, seats: 4 });
+  const uids = await limitFriends(server);
+  const path = `${API}/flowschemas/friends`;
+  const schema = (await server.ask(path)).body;
+  schema.spec.rules[0].nonResourceRules = [{ verbs: ['*'], nonResourceURLs: ['*'] }];
+  t.equal((await server.ask(path, { method: 'PUT', body: schema })).code, 200);
+  const flood = await server.user('flood', ['friends']);
+  const answers = Array.from({ length: 8 }, () => server.ask(PODS, { as: flood }));
+  t.equal((await Promise.race(answers)).code, 429);
+
+  const SCHEMA = 'x-kubernetes-pf-flowschema-uid';
+  const ofFriends = { [SCHEMA]: uids.schema, 'x-kubernetes-pf-prioritylevel-uid': uids.level };
+  const headers = { 'impersonate-user': 'ann', 'impersonate-group': 'friends' };
+  t.has(await server.ask('/version', { headers }), { code: 200, headers: ofFriends });
+  t.has(await server.ask('/version', { as: flood }), { code: 200, headers: ofFriends });
+  t.equal((await server.ask('/version', { as: flood, headers })).code, 403, 'may not impersonate');
+  const anonymous = await server.ask('/version', { as: 'nobody' });
+  t.equal(anonymous.code, 200);
+  t.not(anonymous.headers[SCHEMA], uids.schema);
+  const health = await server.ask('/livez', { as: flood, headers });
+  t.same([health.code, health.headers[SCHEMA]], [200, undefined], 'health is not classified');
+  gate.open();
+  await Promise.all(answers);
+});

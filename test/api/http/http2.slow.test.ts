@@ -22,6 +22,7 @@ import { type Http2Client, http2Client } from './http2-client.ts';
 process.env['SKEIN_TEST_HTTP'] = '2';
 t.teardown(() => delete process.env['SKEIN_TEST_HTTP']);
 await import('./requests.test.ts');
+await import('./request-timeout.test.ts');
 await import('./hostile-bodies.slow.test.ts');
 await import('./watch.test.ts');
 await import('../streams/log.test.ts');
