@@ -177,11 +177,13 @@ t.test('pods: only the priority class sets preemptionPolicy', async (t) => {
 });
 
 t.test('pods: a negative grace period becomes one second', async (t) => {
-  const { create } = await setUp();
+  const { create, update } = await setUp();
   const made = await create(
     'pods',
     'default',
     pod('a', { spec: { terminationGracePeriodSeconds: -5 } }),
   );
   t.equal(made.spec.terminationGracePeriodSeconds, 1);
+  made.spec.terminationGracePeriodSeconds = -5;
+  t.equal((await update('pods', made)).spec.terminationGracePeriodSeconds, 1, 'also in an update');
 });

@@ -65,8 +65,7 @@ export const podKind: ResourceKind<Pod> = {
   defaults: defaultPod,
   prepareCreate: (pod, { nowIso, isBeforeAdmission = false }) => {
     pod.metadata.generation = 1;
-    const grace = pod.spec.terminationGracePeriodSeconds ?? 0;
-    if (grace < 0) pod.spec.terminationGracePeriodSeconds = 1;
+    raiseNegativeGrace(pod);
     defaultPodResources(pod.spec);
     takeAppArmorAnnotations(pod);
     // Admission may still change the labels.
@@ -86,6 +85,7 @@ export const podKind: ResourceKind<Pod> = {
   },
   prepareUpdate: (pod, old) => {
     assignOptional(pod, 'status', old.status);
+    raiseNegativeGrace(pod);
     keepLabelKeys(pod.spec, old.spec);
   },
   prepareStatusUpdate: (pod, old) => {
@@ -159,4 +159,9 @@ function readinessGates(pod: Pod): string {
   if (gates.length === 0) return NONE;
   const open = gates.filter((gate) => isConditionTrue(pod, gate.conditionType));
   return `${open.length}/${gates.length}`;
+}
+
+/** Kubernetes reads a pod's negative grace period as one second. Mutates. */
+function raiseNegativeGrace({ spec }: Pod): void {
+  if ((spec.terminationGracePeriodSeconds ?? 0) < 0) spec.terminationGracePeriodSeconds = 1;
 }
