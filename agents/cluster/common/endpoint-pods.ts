@@ -7,14 +7,12 @@ import { keyOf, parseKey } from '../../../src/client/keys.ts';
 import { OWN_KEY, type WatchOf } from '../../../src/client/reconciler.ts';
 import type { Client } from '../../../src/client/types.ts';
 import { canonicalIp, type IpFamily, ofFamily } from '../../../src/lib/ip.ts';
+import { HEADLESS_LABEL } from '../../common/headless-label.ts';
 import type { Pod, Service, ServicePort } from '../../common/kinds.ts';
 import { isReadyButForItsNode } from '../../common/node-health.ts';
 import { addLabelIndex, candidatePods, countCandidates } from './pod-index.ts';
 import { isPodFinished, isPodReady } from './pods.ts';
 import { addPlainSelectorIndex, matchesLabels, plainSelecting } from './selector-index.ts';
-
-/** Marks the endpoints of Services without a cluster IP. */
-export const HEADLESS_LABEL = 'service.kubernetes.io/headless';
 
 /** A change of a Service queues that Service's own key. */
 export const serviceWatch: WatchOf<'Service'> = {
@@ -32,6 +30,12 @@ export function isManaged(service: Service): boolean {
 
 export function isHeadless(service: Service): boolean {
   return service.spec.clusterIP === 'None';
+}
+
+/** The labels for a Service's Endpoints and slices. The headless label follows the cluster IP. */
+export function inheritedLabels(service: Service): Record<string, string> {
+  const { [HEADLESS_LABEL]: _given, ...labels } = service.metadata.labels ?? {};
+  return isHeadless(service) ? { ...labels, [HEADLESS_LABEL]: '' } : labels;
 }
 
 /** True when `service` selects `pod`. */

@@ -17,10 +17,9 @@ import { controllerReference } from '../../common/owners.ts';
 import { canonicalJson } from '../../common/writes.ts';
 import {
   addressOf,
-  HEADLESS_LABEL,
   hasEndpoint,
   hostnameOf,
-  isHeadless,
+  inheritedLabels,
   LastResort,
   selects,
   targetPortOf,
@@ -262,8 +261,7 @@ function withEndpoints(
 
 function labelsOf(service: Service): Record<string, string> {
   return {
-    ...service.metadata.labels,
-    ...(isHeadless(service) ? { [HEADLESS_LABEL]: '' } : {}),
+    ...inheritedLabels(service),
     [SERVICE_LABEL]: service.metadata.name,
     [MANAGED_BY_LABEL]: CONTROLLER,
   };

@@ -12,9 +12,9 @@ import type {
 import { canonicalJson } from '../../common/writes.ts';
 import {
   addressOf,
-  HEADLESS_LABEL,
   hasEndpoint,
   hostnameOf,
+  inheritedLabels,
   isHeadless,
   LastResort,
   selects,
@@ -40,7 +40,7 @@ type Member = { readonly address: EndpointAddress; readonly ready: boolean };
 
 /** The Endpoints for `service` and those of `pods` that it selects. */
 export function* decideEndpoints(service: Service, pods: Iterable<Pod>): Steps<Endpoints> {
-  const { name, namespace, labels } = service.metadata;
+  const { name, namespace } = service.metadata;
   const subsets = yield* decideSubsets(service, pods);
   const truncated = truncate(subsets);
   return {
@@ -49,11 +49,7 @@ export function* decideEndpoints(service: Service, pods: Iterable<Pod>): Steps<E
     metadata: {
       name,
       ...(namespace === undefined ? {} : { namespace }),
-      labels: {
-        ...labels,
-        ...(isHeadless(service) ? { [HEADLESS_LABEL]: '' } : {}),
-        [MANAGED_BY]: CONTROLLER,
-      },
+      labels: { ...inheritedLabels(service), [MANAGED_BY]: CONTROLLER },
       ...(truncated ? { annotations: { [OVER_CAPACITY]: 'truncated' } } : {}),
     },
     ...(subsets.length === 0 ? {} : { subsets }),

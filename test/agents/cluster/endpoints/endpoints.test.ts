@@ -86,6 +86,21 @@ t.test('endpoints: a headless Service needs no ports', async (t) => {
   t.match(made.metadata.labels, { 'service.kubernetes.io/headless': '' });
 });
 
+t.test(
+  "endpoints: the headless label follows the cluster IP, not the Service's labels",
+  async (t) => {
+    const plain = service('web', 'web');
+    const labels = { 'service.kubernetes.io/headless': '', tier: 'a' };
+    const labelled = { ...plain, metadata: { ...plain.metadata, labels } };
+    const made = [endpointsOf(labelled, PODS), ...slicesOf(labelled, PODS).create];
+    t.ok(made.length > 1);
+    for (const { metadata } of made) {
+      t.equal(metadata.labels?.['tier'], 'a');
+      t.equal(metadata.labels?.['service.kubernetes.io/headless'], undefined);
+    }
+  },
+);
+
 function slicesOf(wanted: Service, pods: readonly Pod[], present: readonly EndpointSlice[] = []) {
   return atOnce(
     decideSlices({

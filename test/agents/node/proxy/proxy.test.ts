@@ -658,3 +658,17 @@ t.test('proxy: turned off, it removes the rules of Services and keeps host ports
   t.notMatch(await table(), /refuse_forward/, "another proxy's cluster IPs are not refused");
   t.equal(flows.tracked.length, 1, "and that proxy's flows stay");
 });
+
+t.test('proxy: a slice with the headless label gives no backends', async (t) => {
+  const { informers, nftables, proxy, pass } = world(t);
+  const plain = slice('web', ['10.244.1.2']);
+  informers.put('Service', service('web', '10.96.0.10'));
+  informers.put('EndpointSlice', plain);
+  await proxy.start();
+  const table = async () => JSON.stringify(await nftables.list('table ip skein'));
+  t.match(await table(), '10.244.1.2');
+  const labels = { ...plain.metadata.labels, 'service.kubernetes.io/headless': '' };
+  informers.put('EndpointSlice', { ...plain, metadata: { ...plain.metadata, labels } });
+  await pass(5);
+  t.notMatch(await table(), '10.244.1.2');
+});
