@@ -31,6 +31,8 @@ export type QuotaOptions = {
   readonly kinds: readonly ResourceKind[];
 };
 
+type Part = 'spec' | 'status';
+
 const NAME = 'quota';
 /** Deletions come in bursts; one count covers all within this time. */
 const GATHER_MS = 50;
@@ -40,8 +42,12 @@ const GATHER_MS = 50;
  */
 const VERIFY_MS = 5000;
 
-/** Kinds whose usage may decrease with an update. */
-const SHRINKING: ReadonlySet<string> = new Set(['Service', 'PersistentVolumeClaim']);
+/** Kinds whose usage may decrease with an update, and the parts from which the usage follows. */
+const SHRINKING: ReadonlyMap<string, readonly Part[]> = new Map([
+  ['Service', ['spec']],
+  // A claim's status has its allocated size and its current attributes class.
+  ['PersistentVolumeClaim', ['spec', 'status']],
+]);
 
 /** Creates the quota controller. */
 export function createQuotaController(deps: ControllerDeps, options: QuotaOptions) {
@@ -143,7 +149,8 @@ function mayReleaseQuota(kind: string, event: InformerEvent<KubeObject>): boolea
       const { object, previous } = event;
       if (object.metadata.uid !== previous.metadata.uid) return true;
       if (kind === 'Pod') return !sameUsage(object as Pod, previous as Pod);
-      return SHRINKING.has(kind) && !sameStatus(specOf(object), specOf(previous));
+      const parts = SHRINKING.get(kind) ?? [];
+      return parts.some((part) => !sameStatus(partOf(object, part), partOf(previous, part)));
     }
   }
 }
@@ -154,6 +161,6 @@ function sameUsage(pod: Pod, previous: Pod): boolean {
   return pod.metadata.generation === 1 || sameResources(heldSpec(pod), heldSpec(previous));
 }
 
-function specOf(object: KubeObject): unknown {
-  return (object as KubeObject & { readonly spec?: unknown }).spec;
+function partOf(object: KubeObject, part: Part): unknown {
+  return (object as KubeObject & Partial<Record<Part, unknown>>)[part];
 }

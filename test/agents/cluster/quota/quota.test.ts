@@ -153,3 +153,26 @@ t.test('quota: a decrease in place is released once the node has applied it', as
   await cluster.pass(2000);
   t.equal(used(cluster)['cpu'], '1');
 });
+
+t.test("quota: a change of a claim's status releases usage", async (t) => {
+  const cluster = await started(t);
+  const { client } = cluster;
+  const key = { namespace: 'default', name: 'data' };
+  await client.create('PersistentVolumeClaim', {
+    metadata: key,
+    spec: { accessModes: ['ReadWriteOnce'], resources: { requests: { storage: '1Gi' } } },
+  });
+  const allocate = (storage: string) => {
+    const body = { status: { allocatedResources: { storage } } };
+    const patch = { type: 'merge', body } as const;
+    return client.patch('PersistentVolumeClaim', key, patch, { subresource: 'status' });
+  };
+  await allocate('5Gi');
+  await client.create('ResourceQuota', quota({ 'requests.storage': '9Gi' }));
+  await cluster.until('it is counted', () => used(cluster)['requests.storage'] === '5Gi');
+  // The recount that follows each change of the quota is over by then.
+  await cluster.pass(10_000);
+  await allocate('1Gi');
+  await cluster.pass(1000);
+  t.strictSame(used(cluster), { 'requests.storage': '1Gi' });
+});
