@@ -2,17 +2,20 @@
 
 times in every spelling:
   - POST coordination.k8s.io/v1/leases: { metadata: { name: a } }
-  - merge coordination.k8s.io/v1/leases/a: { spec: { renewTime: '2020-01-02T3:04:05,123456-00:30' } }
-  - merge coordination.k8s.io/v1/leases/a: { spec: { renewTime: '2020-02-29T23:04:05.000001+24:00' } }
-  - merge coordination.k8s.io/v1/leases/a: { spec: { renewTime: '0099-01-31T00:00:00.000000+01:00' } }
-  - merge coordination.k8s.io/v1/leases/a: { spec: { renewTime: '0001-01-01T00:00:00.000000Z' } }
-  - POST configmaps: { metadata: { name: a, creationTimestamp: '2020-01-02T03:04:05,5Z' } }
-  - POST configmaps: { metadata: { name: b, creationTimestamp: '2020-01-02t03:04:05z' } }
-  - POST configmaps: { metadata: { name: b, creationTimestamp: '2021-02-29T00:00:00+01:00' } }
-  - POST configmaps: { metadata: { name: b, creationTimestamp: '2016-12-31T23:59:60Z' } }
-  - POST configmaps: { metadata: { name: b, creationTimestamp: '2020-13-01T00:00:00Z' } }
-  - POST configmaps: { metadata: { name: b, creationTimestamp: '2020-01-02T03:04:05+25:00' } }
-  - POST configmaps: { metadata: { name: b, creationTimestamp: '2020-01-02T03:04:05Z ' } }
+  - merge coordination.k8s.io/v1/leases/a:
+      { spec: { renewTime: "2020-01-02T3:04:05,123456-00:30" } }
+  - merge coordination.k8s.io/v1/leases/a:
+      { spec: { renewTime: "2020-02-29T23:04:05.000001+24:00" } }
+  - merge coordination.k8s.io/v1/leases/a:
+      { spec: { renewTime: "0099-01-31T00:00:00.000000+01:00" } }
+  - merge coordination.k8s.io/v1/leases/a: { spec: { renewTime: "0001-01-01T00:00:00.000000Z" } }
+  - POST configmaps: { metadata: { name: a, creationTimestamp: "2020-01-02T03:04:05,5Z" } }
+  - POST configmaps: { metadata: { name: b, creationTimestamp: "2020-01-02t03:04:05z" } }
+  - POST configmaps: { metadata: { name: b, creationTimestamp: "2021-02-29T00:00:00+01:00" } }
+  - POST configmaps: { metadata: { name: b, creationTimestamp: "2016-12-31T23:59:60Z" } }
+  - POST configmaps: { metadata: { name: b, creationTimestamp: "2020-13-01T00:00:00Z" } }
+  - POST configmaps: { metadata: { name: b, creationTimestamp: "2020-01-02T03:04:05+25:00" } }
+  - POST configmaps: { metadata: { name: b, creationTimestamp: "2020-01-02T03:04:05Z " } }
 
 bytes as a list of numbers:
   - POST secrets: { metadata: { name: a }, data: { a: [120, 121], b: [], c: [null] } }
@@ -24,7 +27,8 @@ quantities without digits:
       metadata: { name: a }
       handler: a
       overhead: { podFixed: { cpu: ., memory: Gi, example.com/a: +, example.com/b: e3 } }
-  - POST /apis/node.k8s.io/v1/runtimeclasses: { metadata: { name: b }, handler: a, overhead: { podFixed: { cpu: '' } } }
+  - POST /apis/node.k8s.io/v1/runtimeclasses:
+      { metadata: { name: b }, handler: a, overhead: { podFixed: { cpu: "" } } }
 
 numbers that JSON cannot hold:
   - apply configmaps/a?fieldManager=one: |
@@ -39,17 +43,25 @@ numbers that JSON cannot hold:
 
 counts that a status always has:
   - POST policy/v1/poddisruptionbudgets: { metadata: { name: a }, spec: { minAvailable: 1 } }
-  - merge policy/v1/poddisruptionbudgets/a/status: { status: { disruptionsAllowed: null, expectedPods: 1 } }
+  - merge policy/v1/poddisruptionbudgets/a/status:
+      { status: { disruptionsAllowed: null, expectedPods: 1 } }
   - merge policy/v1/poddisruptionbudgets/a/status: { status: null }
 
 the answer to a delete:
-  - POST /apis/storage.k8s.io/v1/storageclasses: { metadata: { name: a }, provisioner: example.com/a }
+  - POST /apis/storage.k8s.io/v1/storageclasses:
+      { metadata: { name: a }, provisioner: example.com/a }
   - DELETE /apis/storage.k8s.io/v1/storageclasses/a
   - POST /apis/resource.k8s.io/v1/deviceclasses: { metadata: { name: a }, spec: {} }
   - DELETE /apis/resource.k8s.io/v1/deviceclasses/a
 
 an Event gets no finalizer of the garbage collector:
-  - POST events?fieldValidation=Strict: { metadata: { name: a }, involvedObject: { namespace: scenarios }, reportingComponent: a, reportingInstance: a }
+  - POST events?fieldValidation=Strict:
+      {
+        metadata: { name: a },
+        involvedObject: { namespace: scenarios },
+        reportingComponent: a,
+        reportingInstance: a,
+      }
   - DELETE events/a?propagationPolicy=Foreground
   - GET events/a
 
@@ -63,15 +75,17 @@ an apply without a name or with a null namespace:
   - apply configmaps/a?fieldManager=one: { apiVersion: v1, kind: ConfigMap, data: { a: b } }
   - POST configmaps: { metadata: { name: a } }
   - apply configmaps/a?fieldManager=one: { apiVersion: v1, kind: ConfigMap, data: { a: b } }
-  - apply configmaps/a?fieldManager=one: { apiVersion: v1, kind: ConfigMap, metadata: null, data: { a: c } }
-  - apply configmaps/a?fieldManager=one: { apiVersion: v1, kind: ConfigMap, metadata: { name: a, namespace: null }, data: { a: d } }
+  - apply configmaps/a?fieldManager=one:
+      { apiVersion: v1, kind: ConfigMap, metadata: null, data: { a: c } }
+  - apply configmaps/a?fieldManager=one:
+      { apiVersion: v1, kind: ConfigMap, metadata: { name: a, namespace: null }, data: { a: d } }
 
 an apply with an unknown field in an atomic list:
   - apply rbac.authorization.k8s.io/v1/roles/a?fieldManager=one:
       apiVersion: rbac.authorization.k8s.io/v1
       kind: Role
       metadata: { name: a }
-      rules: [{ apiGroups: [''], resources: [secrets], verbs: [get], resourceName: [a] }]
+      rules: [{ apiGroups: [""], resources: [secrets], verbs: [get], resourceName: [a] }]
 
 an apply keeps the uid in the claimRef of a volume:
   - apply /api/v1/persistentvolumes/a?fieldManager=one: &volume
@@ -88,7 +102,8 @@ an apply keeps the uid in the claimRef of a volume:
 
 a strategic merge patch takes a new list as it is:
   - POST services: { metadata: { name: a }, spec: { clusterIP: None } }
-  - strategic services/a: { spec: { ports: [{ name: tcp, port: 53 }, { name: udp, port: 53, protocol: UDP }] } }
+  - strategic services/a:
+      { spec: { ports: [{ name: tcp, port: 53 }, { name: udp, port: 53, protocol: UDP }] } }
   - merge services/a/status: { metadata: { finalizers: [a] } }
 
 unknown and duplicate fields of a JSON patch:
@@ -99,7 +114,13 @@ unknown and duplicate fields of a JSON patch:
 
 an eviction with an unknown kind of dry run:
   - POST pods: { metadata: { name: a }, spec: { containers: [{ name: a, image: a }] } }
-  - POST pods/a/eviction: { apiVersion: policy/v1, kind: Eviction, metadata: { name: a }, deleteOptions: { dryRun: [b] } }
+  - POST pods/a/eviction:
+      {
+        apiVersion: policy/v1,
+        kind: Eviction,
+        metadata: { name: a },
+        deleteOptions: { dryRun: [b] },
+      }
 
 the replicas in the status of a custom resource fit into a Scale:
   - POST /apis/apiextensions.k8s.io/v1/customresourcedefinitions:
@@ -112,17 +133,23 @@ the replicas in the status of a custom resource fit into a Scale:
           - name: v1
             served: true
             storage: true
-            subresources: { status: {}, scale: { specReplicasPath: .spec.replicas, statusReplicasPath: .status.replicas } }
-            schema: { openAPIV3Schema: { type: object, x-kubernetes-preserve-unknown-fields: true } }
+            subresources:
+              {
+                status: {},
+                scale: { specReplicasPath: .spec.replicas, statusReplicasPath: .status.replicas },
+              }
+            schema:
+              { openAPIV3Schema: { type: object, x-kubernetes-preserve-unknown-fields: true } }
   - AWAIT spellings.example.com/v1/herds
-  - POST spellings.example.com/v1/herds: { apiVersion: spellings.example.com/v1, kind: Service, metadata: { name: a } }
+  - POST spellings.example.com/v1/herds:
+      { apiVersion: spellings.example.com/v1, kind: Service, metadata: { name: a } }
   - merge spellings.example.com/v1/herds/a/status: { status: { replicas: 2147483648 } }
   # It shares its name with a built-in kind whose delete answers with the object.
   - DELETE spellings.example.com/v1/herds/a
 
 a merge patch drops the nulls in a list's items:
   - POST limitranges: { metadata: { name: a }, spec: { limits: [{ type: Pod }] } }
-  - merge limitranges/a: { spec: { limits: [{ type: Pod, max: { cpu: '1', memory: null } }] } }
+  - merge limitranges/a: { spec: { limits: [{ type: Pod, max: { cpu: "1", memory: null } }] } }
 
 an apply may omit some keys of a list's item:
   - POST resource.k8s.io/v1/resourceclaims:
@@ -133,8 +160,26 @@ an apply may omit some keys of a list's item:
       kind: ResourceClaim
       metadata: { name: a }
       status:
-        allocation: { devices: { results: [{ request: gpu, driver: a.example.com, pool: p, device: d }] } }
-        devices: [{ driver: a.example.com, pool: p, device: d, conditions: [{ type: A, status: 'True', reason: A, message: a, lastTransitionTime: '2020-01-02T03:04:05Z' }] }]
+        allocation:
+          { devices: { results: [{ request: gpu, driver: a.example.com, pool: p, device: d }] } }
+        devices:
+          [
+            {
+              driver: a.example.com,
+              pool: p,
+              device: d,
+              conditions:
+                [
+                  {
+                    type: A,
+                    status: "True",
+                    reason: A,
+                    message: a,
+                    lastTransitionTime: "2020-01-02T03:04:05Z",
+                  },
+                ],
+            },
+          ]
 
 an apply approves a certificate request:
   - POST /apis/certificates.k8s.io/v1/certificatesigningrequests:
@@ -147,7 +192,7 @@ an apply approves a certificate request:
       apiVersion: certificates.k8s.io/v1
       kind: CertificateSigningRequest
       metadata: { name: a }
-      status: { conditions: [{ type: Approved, status: 'True' }] }
+      status: { conditions: [{ type: Approved, status: "True" }] }
 
 an apply ignores the namespace of a cluster-scoped object:
   - apply /apis/rbac.authorization.k8s.io/v1/clusterroles/a?fieldManager=one: &role
@@ -159,16 +204,27 @@ an apply ignores the namespace of a cluster-scoped object:
 a null in a list is an item of zeros:
   - POST /api/v1/nodes:
       metadata: { name: a }
-      status: { addresses: [null], runtimeHandlers: [{ name: '' }], nodeInfo: {}, daemonEndpoints: { kubeletEndpoint: {} } }
+      status:
+        {
+          addresses: [null],
+          runtimeHandlers: [{ name: "" }],
+          nodeInfo: {},
+          daemonEndpoints: { kubeletEndpoint: {} },
+        }
 
 the conditions of a policy are validated:
   - POST /apis/admissionregistration.k8s.io/v1/validatingadmissionpolicies:
       metadata: { name: a }
       spec:
-        matchConstraints: { resourceRules: [{ apiGroups: [a], apiVersions: [v1], operations: [CREATE], resources: [a] }] }
-        validations: [{ expression: 'true' }]
+        matchConstraints:
+          {
+            resourceRules:
+              [{ apiGroups: [a], apiVersions: [v1], operations: [CREATE], resources: [a] }],
+          }
+        validations: [{ expression: "true" }]
   - merge /apis/admissionregistration.k8s.io/v1/validatingadmissionpolicies/a/status:
-      status: { conditions: [{ type: A, status: 'True', reason: A }] }
+      status: { conditions: [{ type: A, status: "True", reason: A }] }
 
 an EndpointSlice of names is deprecated:
-  - POST discovery.k8s.io/v1/endpointslices: { metadata: { name: a }, addressType: FQDN, endpoints: [{ addresses: [a.example.com] }] }
+  - POST discovery.k8s.io/v1/endpointslices:
+      { metadata: { name: a }, addressType: FQDN, endpoints: [{ addresses: [a.example.com] }] }
