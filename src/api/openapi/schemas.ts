@@ -62,6 +62,28 @@ const SPECIAL_DESCRIPTIONS: Readonly<Record<string, string>> = {
   [PATCH]: 'A patch to an object, in the form its media type says.',
 };
 
+/**
+ * The fields of JSONSchemaProps that take values of several JSON types, with the names that
+ * upstream gives these types. Their schemas have no `type`. Every other unchecked field is an
+ * object.
+ */
+const UNTYPED: Readonly<Record<string, string>> = {
+  additionalItems: 'JSONSchemaPropsOrBool',
+  additionalProperties: 'JSONSchemaPropsOrBool',
+  default: 'JSON',
+  dependencies: 'JSONSchemaPropsOrStringArray',
+  enum: 'JSON',
+  example: 'JSON',
+  items: 'JSONSchemaPropsOrArray',
+};
+
+const UNTYPED_DESCRIPTIONS: Readonly<Record<string, string>> = {
+  JSON: 'Any JSON value.',
+  JSONSchemaPropsOrArray: 'A schema, or a list of schemas.',
+  JSONSchemaPropsOrBool: 'A schema, or a boolean.',
+  JSONSchemaPropsOrStringArray: 'A schema, or a list of strings.',
+};
+
 /** Collects the schemas of one document: the given types and all that they refer to. */
 export class SchemaCollector {
   readonly #dialect: Dialect;
@@ -137,7 +159,7 @@ export class SchemaCollector {
     const required = fields.filter(([, field]) => field.required).map(([field]) => field);
     const properties = fields.map(([field, schema]) => [
       field,
-      this.#field(schema, describe(name, field)),
+      this.#field(this.#published(name, field, schema), describe(name, field)),
     ]);
     return {
       description: describe(name),
@@ -146,6 +168,17 @@ export class SchemaCollector {
       ...(fields.length === 0 ? {} : { properties: Object.fromEntries(properties) }),
       ...(type.map === undefined ? {} : { 'x-kubernetes-map-type': type.map }),
     };
+  }
+
+  /** The field's schema, in which a value of several JSON types is a reference to its type. */
+  #published(owner: string, name: string, field: FieldSchema): FieldSchema {
+    const untyped = owner.endsWith('.JSONSchemaProps') ? UNTYPED[name] : undefined;
+    if (untyped === undefined) return field;
+    const ref = owner.replace(/JSONSchemaProps$/, untyped);
+    this.#schemas.set(ref, { description: UNTYPED_DESCRIPTIONS[untyped] ?? '' });
+    const value: FieldSchema = { type: 'object', ref };
+    if (field.type === 'array') return { ...field, items: value };
+    return field.type === 'map' ? { ...field, values: value } : { ...field, ...value };
   }
 
   #field(field: FieldSchema, description: string): JsonSchema {
@@ -182,8 +215,9 @@ export class SchemaCollector {
         return { type: 'string', format: 'byte' };
       case 'any':
         return { type: 'object' };
-      case 'integer':
       case 'number':
+        return { type: 'number', format: 'double' };
+      case 'integer':
         return {
           type: field.type,
           ...(field.format === undefined ? {} : { format: field.format }),

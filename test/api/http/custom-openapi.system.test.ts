@@ -123,3 +123,42 @@ t.test('custom OpenAPI: kubectl accepts unknown fields where they are preserved'
     if (kind !== 'Root') t.match(await explain(`${kind.toLowerCase()}s.spec`), 'Anything at all.');
   }
 });
+
+t.test('custom OpenAPI: kubectl accepts a List of definitions with any JSON values', async (t) => {
+  const server = await startServer(t);
+  const properties = {
+    count: { type: 'integer', default: 1, enum: [1, 2], example: 2, maximum: 2 },
+    mode: { type: 'string', default: 'a', enum: ['a', 'b'] },
+    tags: { type: 'array', items: { type: 'string' }, default: ['a'] },
+    open: { type: 'object', additionalProperties: true },
+  };
+  await define(server, { kind: 'Boat', schema: { type: 'object', properties } });
+  const { stdout: list } = await server.kubectl(['get', 'crd', '-o', 'yaml']);
+  const apply = (stdin: string) =>
+    server.kubectl(['apply', '--dry-run=server', '-f', '-'], { stdin });
+  const applied = await apply(list);
+  t.equal(applied.code, 0, applied.stderr);
+  const wrong = await apply(list.replace('maximum: 2', 'maximum: two'));
+  t.match(wrong, { code: 1, stderr: /error validating data.*maximum: got "string"/ }, 'by kubectl');
+});
+
+t.test('custom OpenAPI: version 3 gives no type to the JSON values of a definition', async (t) => {
+  const server = await startServer(t);
+  const { schemas } = (await server.ask('/openapi/v3/apis/apiextensions.k8s.io/v1')).body
+    .components;
+  const prefix = 'io.k8s.apiextensions-apiserver.pkg.apis.apiextensions.v1';
+  const fields = schemas[`${prefix}.JSONSchemaProps`].properties;
+  for (const [field, name] of [
+    [fields.default, 'JSON'],
+    [fields.example, 'JSON'],
+    [fields.enum.items, 'JSON'],
+    [fields.items, 'JSONSchemaPropsOrArray'],
+    [fields.additionalItems, 'JSONSchemaPropsOrBool'],
+    [fields.additionalProperties, 'JSONSchemaPropsOrBool'],
+    [fields.dependencies.additionalProperties, 'JSONSchemaPropsOrStringArray'],
+  ]) {
+    t.same(field.allOf, [{ $ref: `#/components/schemas/${prefix}.${name}` }]);
+    t.same(Object.keys(schemas[`${prefix}.${name}`] ?? {}), ['description']);
+  }
+  t.match(fields.maximum, { type: 'number', format: 'double' });
+});
