@@ -354,6 +354,7 @@ export class Kubelet {
           tokens: keeper,
           metrics,
           certificates: this.#volumeHost(events),
+          expansion: this.#volumeHost(events),
           kubeletDir: this.#options.kubeletDir,
           csi: this.#csiHost(events),
           replicated: this.#replicatedHost(),

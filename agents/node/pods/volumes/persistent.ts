@@ -13,6 +13,7 @@ import type { ClaimSource } from '../ports.ts';
 import { claimedVolume, claimNameOf, isReadWriteOncePod, usedVolumes } from './claims.ts';
 import type { CsiVolumes } from './csi/csi-volumes.ts';
 import type { FileWork, FsGroup, UserFiles } from './file-work.ts';
+import type { LocalExpansion } from './local-expansion.ts';
 import { type Mounter, namesIn, removeMountPoints } from './mounter.ts';
 import { mountedAt, notProcessed, type Outcome, setUpFailed } from './outcome.ts';
 import type { ReplicatedVolumes } from './replicated.ts';
@@ -24,6 +25,7 @@ export type PersistentDeps = {
   readonly holders: Holders;
   readonly csi: CsiVolumes | undefined;
   readonly replicated: ReplicatedVolumes | undefined;
+  readonly localExpansion: LocalExpansion | undefined;
 };
 
 type Spec = NonNullable<PersistentVolume['spec']>;
@@ -80,6 +82,7 @@ export class PersistentVolumes {
     this.#users.set(name, users.add(pod.metadata.uid ?? ''));
     try {
       const path = await this.#mount(pod, volume.name, { persistent, readOnly, signal });
+      this.#deps.localExpansion?.add(persistent, { pod, readOnly: this.#isOnlyRead(pod, volume) });
       return mountedAt(path, {
         readOnly,
         ...group,
@@ -102,6 +105,7 @@ export class PersistentVolumes {
   async release(podUid: string): Promise<void> {
     for (const name of this.#users.keys()) this.#forget(name, podUid);
     this.#deps.replicated?.release(podUid);
+    this.#deps.localExpansion?.release(podUid);
     await this.#deps.holders.release(podUid);
     const pod = join(this.#root, podUid);
     await this.#deps.mounter.unmountBelow(pod);

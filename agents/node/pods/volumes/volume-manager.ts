@@ -26,6 +26,7 @@ import { UserFiles } from './file-work.ts';
 import { setUpGitRepo } from './git-repo.ts';
 import { KubeletView } from './kubelet-view/kubelet-view.ts';
 import { placeOf, type ViewEntry } from './kubelet-view/layout.ts';
+import { type ExpansionHost, LocalExpansion } from './local-expansion.ts';
 import { type Mounter, namesIn } from './mounter.ts';
 import { nestedMountPoints } from './nested-mounts.ts';
 import { type MountedVolume, mountedAt, type Outcome, setUpFailed } from './outcome.ts';
@@ -44,6 +45,8 @@ export type VolumesDeps = {
   readonly csi?: CsiHost | undefined;
   /** Default none: replicated volumes are refused. */
   readonly replicated?: ReplicatedHost | undefined;
+  /** Default none: the claim of an enlarged local volume keeps its capacity. */
+  readonly expansion?: ExpansionHost | undefined;
   /** Default none: image volumes are refused. */
   readonly imageVolumes?: ImageVolumes | undefined;
   /** Default none: no other pod can find a pod's volumes. */
@@ -88,7 +91,9 @@ export class VolumeManager {
     this.csi = csi && new CsiVolumes({ ...csi, tokens, log, root, files: this.#files });
     this.#replicated =
       deps.replicated && new ReplicatedVolumes(deps.replicated, this.#files, this.#memory());
-    const drivers = { csi: this.csi, replicated: this.#replicated };
+    const localExpansion =
+      deps.expansion && new LocalExpansion({ ...deps.expansion, log, files: this.#files });
+    const drivers = { csi: this.csi, replicated: this.#replicated, localExpansion };
     const persistent = { ...deps, ...drivers, files: this.#files, holders: this.#holders };
     this.#persistent = new PersistentVolumes(persistent, join(root, 'mounts', 'nfs'));
   }

@@ -23,8 +23,9 @@ import { uidOf } from '../../common/pod-spec.ts';
 import { grpcMessageOf } from '../../plugins/grpc.ts';
 import type { Plugin } from '../../plugins/plugin.ts';
 import { mountedAt, type Outcome, setUpFailed } from '../outcome.ts';
+import { awaitsNode } from '../resize-progress.ts';
 import { Drivers } from './drivers.ts';
-import { awaitsNode, claimOf, maybeExpand } from './expansion.ts';
+import { claimOf, maybeExpand } from './expansion.ts';
 import { NodeObjects } from './node-objects.ts';
 import {
   driverObjectOf,
