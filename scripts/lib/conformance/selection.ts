@@ -34,6 +34,7 @@ const LEFT_OUT: readonly string[] = [
   // These test CSI drivers and their sidecars, which are released apart from Kubernetes.
   'CSI Volumes ',
   'CSI Mock ',
+  'MutableCSINodeAllocatableCount ',
 ];
 
 export function selectionFlags({ only, focus, skip }: Choice): string[] {
