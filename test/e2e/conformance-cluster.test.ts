@@ -1,7 +1,4 @@
-/**
- * Conformance tests of running pods, except those of sig-node and sig-storage, on two nodes.
- * docs/reference/conformance.md lists the rows.
- */
+/** Conformance tests of running pods, except those of sig-node and sig-storage, on two nodes. */
 
 import t from 'tap';
 import { sideBySide } from './conformance/cases.ts';

@@ -1,4 +1,4 @@
-/** Conformance tests of sig-node with running pods. docs/reference/conformance.md lists the rows. */
+/** Conformance tests of sig-node with running pods. */
 
 import t from 'tap';
 import { sideBySide } from './conformance/cases.ts';

@@ -1,7 +1,4 @@
-/**
- * Conformance tests of sig-storage with running pods: each volume from inside a container.
- * docs/reference/conformance.md lists the rows.
- */
+/** Conformance tests of sig-storage with running pods: each volume from inside a container. */
 
 import { createPrivateKey, X509Certificate } from 'node:crypto';
 import type { V1ConfigMap, V1PodSecurityContext, V1Volume } from '@kubernetes/client-node';

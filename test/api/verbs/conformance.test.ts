@@ -1,4 +1,4 @@
-/** Conformance cases that need only the verbs. docs/reference/conformance.md lists them. */
+/** Conformance cases that need only the verbs. */
 
 import t from 'tap';
 import { SAMPLES } from '../http/samples.ts';

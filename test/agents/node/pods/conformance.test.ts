@@ -1,4 +1,4 @@
-/** Conformance cases of sig-node on the in-memory runtime. docs/reference/conformance.md lists them. */
+/** Conformance cases of sig-node on the in-memory runtime. */
 
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
