@@ -37,6 +37,17 @@ const SESSION_WINDOW_BYTES = 8 * 1024 * 1024;
  * refused.
  */
 const SESSION_MEMORY_MAX = 256;
+/**
+ * Node counts what a reset stream left unsent against that limit for as long as the connection
+ * lasts. At half of the limit, the client is told to use a new connection.
+ */
+const ABANDONED_BYTES_MAX = (SESSION_MEMORY_MAX * 1e6) / 2;
+/**
+ * Node refuses requests beyond the limits of streams and memory with ENHANCE_YOUR_CALM, and Go's
+ * clients keep using such a connection. With this value, Node ends it at the fourth refusal in a
+ * row.
+ */
+const REJECTED_STREAMS_MAX = 2;
 
 /** The connections of one server. */
 export class Http2Connections {
@@ -52,6 +63,7 @@ export class Http2Connections {
     const { headBytesMax, idleMs, onRequest } = this.#options;
     const session = performServerHandshake(socket, {
       maxSessionMemory: SESSION_MEMORY_MAX,
+      maxSessionRejectedStreams: REJECTED_STREAMS_MAX,
       maxHeaderListPairs: HEADERS_MAX,
       settings: {
         maxConcurrentStreams: STREAMS_MAX,
@@ -60,12 +72,15 @@ export class Http2Connections {
       },
     });
     let streams = 0;
+    let abandonedBytes = 0;
     session.on('stream', (stream, headers, _flags, rawHeaders) => {
       streams++;
-      stream.once('close', () => streams--);
-      // If a client goes away without an error code, the stream would otherwise stay open as long
-      // as there is data to write.
-      stream.once('aborted', () => stream.destroy());
+      stream.once('close', () => {
+        streams--;
+        if (stream.aborted || stream.rstCode) abandonedBytes += stream.writableLength;
+        if (abandonedBytes > ABANDONED_BYTES_MAX) session.close();
+      });
+      destroyWhenClosed(stream);
       const request = new Request(stream, headers, rawHeaders, socket);
       const response = new Http2ServerResponse(stream);
       if (headers.expect === '100-continue') response.writeContinue();
@@ -86,6 +101,19 @@ export class Http2Connections {
   close(): void {
     for (const session of this.#sessions) session.close();
   }
+}
+
+/**
+ * Node keeps a stream that closed without an error code until its writes have completed, and counts
+ * it against `STREAMS_MAX`. They never do if the client reset the stream, or if the last of several
+ * chunks is empty, as in an empty list in protobuf.
+ */
+function destroyWhenClosed(stream: ServerHttp2Stream): void {
+  stream.once('aborted', () => stream.destroy());
+  // Once a stream has closed, Node reads an unread request to its end.
+  stream.once('end', () => {
+    if (stream.closed && !stream.writableFinished) stream.destroy();
+  });
 }
 
 class Request extends Http2ServerRequest {

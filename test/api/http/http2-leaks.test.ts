@@ -1,0 +1,116 @@
+/** An HTTP/2 connection stays usable however its requests end, or it ends itself. */
+
+import { subscribe, unsubscribe } from 'node:diagnostics_channel';
+import { once } from 'node:events';
+import type { ServerResponse } from 'node:http';
+import { type ClientHttp2Session, connect, constants, type ServerHttp2Stream } from 'node:http2';
+import { type AddressInfo, createServer } from 'node:net';
+import type { TLSSocket } from 'node:tls';
+import t, { type Test } from 'tap';
+import { Http2Connections } from '../../../src/api/http/http2.ts';
+import { PROTOBUF } from '../../../src/api/http/negotiate.ts';
+import { startServer } from './harness.ts';
+import { http2Client } from './http2-client.ts';
+
+/** More than a connection may have open at a time. */
+const REQUESTS = 260;
+const LARGE = Buffer.alloc(16 * 1024 * 1024);
+/** This many large bodies are more than a connection may hold. */
+const LARGE_BODIES = 20;
+
+/** `/` has an empty response; `respond` writes all others. */
+async function connectTo(
+  t: Test,
+  respond: (response: ServerResponse) => void,
+): Promise<ClientHttp2Session> {
+  const connections = new Http2Connections({
+    headBytesMax: 1024,
+    idleMs: 600_000,
+    onRequest: (request, response) => (request.url === '/' ? response.end() : respond(response)),
+  });
+  const listener = createServer({ noDelay: true }, (socket) =>
+    connections.serve(socket as TLSSocket),
+  );
+  await once(listener.listen(0, '127.0.0.1'), 'listening');
+  const session = connect(`http://127.0.0.1:${(listener.address() as AddressInfo).port}`);
+  session.on('error', () => undefined);
+  t.teardown(() => {
+    session.destroy();
+    listener.close();
+  });
+  return session;
+}
+
+/** Waits for the head of a response, then resets its stream with `code`. */
+async function abandon(session: ClientHttp2Session, code: number): Promise<void> {
+  const stream = session.request({ ':path': '/abandoned' });
+  await once(stream, 'response');
+  stream.close(code);
+}
+
+t.test('http2: empty lists in protobuf do not use up the streams of a connection', async (t) => {
+  const server = await startServer(t);
+  const { certificatePem: cert, keyPem: key } = server.admin;
+  const ca = server.authority.certificatePem;
+  const { open, session } = http2Client(server.url, { ca, cert, key });
+  t.teardown(() => session.destroy());
+  const list = { method: 'GET', path: '/api/v1/pods', headers: { accept: PROTOBUF } };
+  let complete = 0;
+  for (let sent = 0; sent < REQUESTS; sent++) {
+    const answer = await open(list);
+    const { length } = Buffer.concat(await answer.toArray());
+    if (answer.statusCode === 200 && answer.headers['content-length'] === `${length}`) complete++;
+  }
+  t.equal(complete, REQUESTS);
+});
+
+t.test(
+  'http2: a stream is released if it is reset without an error in its last write',
+  async (t) => {
+    const streams: ServerHttp2Stream[] = [];
+    const onCreated = (message: unknown) =>
+      streams.push((message as { stream: ServerHttp2Stream }).stream);
+    subscribe('http2.server.stream.created', onCreated);
+    t.teardown(() => unsubscribe('http2.server.stream.created', onCreated));
+    const session = await connectTo(t, (response) => response.end(LARGE));
+    await abandon(session, constants.NGHTTP2_NO_ERROR);
+    for (let round = 0; round < 2; round++) {
+      await once(session.request({ ':path': '/' }).resume(), 'close');
+    }
+    t.equal(streams[0]?.destroyed, true);
+  },
+);
+
+t.test('http2: a connection is retired before cancelled responses use up its memory', async (t) => {
+  const session = await connectTo(t, (response) => response.end(LARGE));
+  let goawayCode: number | undefined;
+  session.once('goaway', (code) => {
+    goawayCode = code;
+  });
+  for (let sent = 0; sent < LARGE_BODIES && goawayCode === undefined; sent++) {
+    await abandon(session, constants.NGHTTP2_CANCEL);
+    // The second round trip starts after the server has handled the reset.
+    for (let round = 0; round < 2 && goawayCode === undefined; round++) {
+      await new Promise((resolve) => session.ping(resolve));
+    }
+  }
+  t.equal(goawayCode, constants.NGHTTP2_NO_ERROR);
+});
+
+t.test('http2: a connection that refuses every request ends', async (t) => {
+  const session = await connectTo(t, (response) => {
+    response.cork();
+    for (let part = 0; part < LARGE_BODIES; part++) response.write(LARGE);
+    response.uncork();
+  });
+  const unread = session.request({ ':path': '/unread' }).on('error', () => undefined);
+  await once(unread, 'response');
+  const codes: (number | undefined)[] = [];
+  while (!session.closed && !session.destroyed && codes.length < 10) {
+    const stream = session.request({ ':path': '/' }).on('error', () => undefined);
+    await new Promise((resolve) => stream.resume().once('close', resolve));
+    codes.push(stream.rstCode);
+  }
+  t.equal(codes[0], constants.NGHTTP2_ENHANCE_YOUR_CALM);
+  t.equal(codes.length, 4);
+});
