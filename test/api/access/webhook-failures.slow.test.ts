@@ -119,6 +119,9 @@ t.test('webhook failures: a permission that admission cannot check gives 503', a
     body: { status: { conditions: [{ type: 'Failed', status: 'True', reason: 'x' }] } },
     headers: { 'Content-Type': 'application/merge-patch+json' },
   };
+  // The creator of an object may choose its owners, so only an update needs the right to delete.
+  await api.create(`${RBAC}/namespaces/default/roles`, { metadata: { name: 'owned' } });
+  const adopt = { ...sign, body: { metadata: { ownerReferences: [pod] } } };
   const experiment = {
     ...{ context: { user }, verbs: { permissions: { authorizer: api.authorizer } } },
     ...{ target: { kind: { group: 'chaos-mesh.org', plural: 'podchaos' } }, object: { metadata } },
@@ -139,7 +142,7 @@ t.test('webhook failures: a permission that admission cannot check gives 503', a
       { spec: { boundObjectRef: pod, audiences: ['vault'] } },
       node,
     ),
-    owner: await post(`${RBAC}/namespaces/default/roles`, ownedBy(pod)),
+    owner: (await api.ask(`${RBAC}/namespaces/default/roles/owned`, adopt)).code,
     finalizers: await post(`${API}/configmaps`, ownedBy({ ...pod, blockOwnerDeletion: true })),
     chaos: await codeOf(requireRights(experiment, [right])),
   });
