@@ -29,6 +29,7 @@ function skein(dir: string, command: readonly string[], flags: readonly string[]
   const fixed = [
     '--write-kubeconfig=false',
     `--docker-socket=${dockerd.socketPath}`,
+    `--cni-conf-dir=${dockerd.directory}/cni`,
     `--data-dir=${dir}`,
     '--node-name=node1',
     '--advertise-address=127.0.0.1',

@@ -31,6 +31,7 @@ function up(...flags: readonly string[]): Run {
   const fixed = [
     '--write-kubeconfig=false',
     `--docker-socket=${dockerd.socketPath}`,
+    `--cni-conf-dir=${dockerd.directory}/cni`,
     `--data-dir=${dir}`,
     '--node-name=node1',
     '--advertise-address=127.0.0.1',
