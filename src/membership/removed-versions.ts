@@ -1,14 +1,14 @@
 /**
  * Whether discovery lists the API versions that Kubernetes has removed. Releases up to 0.5.0 always
- * did, so their clusters go on with it until `--list-removed-versions` decides. A later cluster
- * starts with a mark in its state, which backups keep and older releases ignore.
+ * listed them, so their clusters keep listing them until `--list-removed-versions` is set. A later
+ * cluster starts with a mark in its state, which backups keep and older releases ignore.
  */
 
 import { internalKey } from '../store/keys.ts';
 import type { StoreReader } from '../store/types.ts';
 import { readApiNames } from './api-names.ts';
 
-/** The key of that mark. */
+/** The key that marks a cluster which never listed the removed versions to every client. */
 export const UNLISTED_FROM_START_KEY = internalKey('discovery', 'removed-versions-unlisted');
 
 /** `inherited`: they are listed, because an older release created the cluster and nobody decided. */
