@@ -103,7 +103,10 @@ import {
   type SkeinDefinitionsOptions,
 } from './skein-definitions/skein-definitions-controller.ts';
 import { addClaimIndex } from './statefulset/claims.ts';
-import { createStatefulSetController } from './statefulset/statefulset-controller.ts';
+import {
+  createStatefulSetController,
+  type StatefulSetOptions,
+} from './statefulset/statefulset-controller.ts';
 import { createStorageMigrationController } from './storage-migration/storage-migration-controller.ts';
 import { createStorageProtectionController } from './storage-protection/storage-protection-controller.ts';
 import { createTokenSecretsController } from './token-secrets/token-secrets-controller.ts';
@@ -148,6 +151,7 @@ export type ControllersOptions = {
   readonly serviceCidrs?: ServiceCidrsOptions;
   /** Absent: the kinds of features are not installed. */
   readonly skeinDefinitions?: SkeinDefinitionsOptions;
+  readonly statefulSets?: StatefulSetOptions;
 };
 
 /** All controllers, in the order in which they should start. */
@@ -187,7 +191,7 @@ export function createControllers(
     createReplicationControllerController(deps),
     createDeploymentController(deps),
     createDaemonSetController(deps),
-    createStatefulSetController(deps),
+    createStatefulSetController(deps, options.statefulSets),
     createJobController(deps),
     createCronJobController(deps),
     ...(usage === undefined

@@ -5,10 +5,19 @@
 
 import type { Client } from '../../../src/client/types.ts';
 import type { PersistentVolumeClaim, Pod, StatefulSet } from '../../common/kinds.ts';
-import { createUnlessPresent, ifFound, sameStatus } from '../../common/writes.ts';
+import { createUnlessPresent, deleteIfPresent, ifFound, sameStatus } from '../../common/writes.ts';
 import type { ControllerContext } from '../common/controller.ts';
 import { claimsOf, isSurplus, ordinalOf, ownerOf } from './identity.ts';
-import { decideIdleOwners, decideOwners } from './retention.ts';
+import {
+  decideIdleOwners,
+  decideOwners,
+  isAnnotatedBy,
+  isDue,
+  isOwnedBy,
+  losesClaims,
+  type Retention,
+  SCALED_DOWN_BY,
+} from './retention.ts';
 
 /**
  * Creates the missing claims of the pod with this ordinal. They are kept when the pod is replaced.
@@ -35,14 +44,32 @@ export function hasCondemnedClaim(client: Client, set: StatefulSet, ordinal: num
   });
 }
 
-/**
- * Recreates a deleted claim of an unscheduled pod, and sets the owners of the set's claims. The
- * claims of surplus pods are handed to those pods only if the set `mayShrink`.
- */
+/** True if a scale-down has made one of these pods the owner of its claim. */
+export function ownsAnyClaim(client: Client, set: StatefulSet, pods: readonly Pod[]): boolean {
+  if (set.spec.persistentVolumeClaimRetentionPolicy?.whenScaled !== 'Delete') return false;
+  return pods.some((pod) => {
+    const ordinal = ordinalOf(set, pod.metadata.name);
+    if (ordinal === undefined || !isSurplus(set, ordinal)) return false;
+    return claimsOf(set, ordinal).some(({ claim }) => {
+      const present = client.informer('PersistentVolumeClaim').get(claim.metadata);
+      return present !== undefined && isOwnedBy(present, pod);
+    });
+  });
+}
+
+type ClaimInputs = {
+  readonly pods: readonly Pod[];
+  /** The claims of surplus pods are given up only if this is true. */
+  readonly mayShrink: boolean;
+  /** Called only during a scale-down, because it reads every Node. */
+  readonly mayOldReleaseLead: () => boolean;
+};
+
+/** Recreates a deleted claim of an unscheduled pod, and applies the set's retention policy. */
 export async function reconcileClaims(
   { client, events }: Pick<ControllerContext, 'client' | 'events'>,
   set: StatefulSet,
-  { pods, mayShrink }: { readonly pods: readonly Pod[]; readonly mayShrink: boolean },
+  { pods, mayShrink, mayOldReleaseLead }: ClaimInputs,
 ): Promise<void> {
   if ((set.spec.volumeClaimTemplates ?? []).length === 0) return;
   const byOrdinal = new Map<number, Pod>();
@@ -54,25 +81,51 @@ export async function reconcileClaims(
     // A scheduled pod needs the claim that it has; a new one would not restore its data.
     if (!pod.spec.nodeName && isStaying) await makeClaims(client, set, ordinal);
   }
-  const isScaledAway = set.spec.persistentVolumeClaimRetentionPolicy?.whenScaled === 'Delete';
+  const isShrinking = byOrdinal.keys().some((ordinal) => losesClaims(set, ordinal));
+  const scaleDown = { mayShrink, mayOldReleaseLead: isShrinking && mayOldReleaseLead() };
   for (const { claim, ordinal } of presentClaims(client, set)) {
+    const { namespace, name, deletionTimestamp } = claim.metadata;
     const pod = byOrdinal.get(ordinal);
-    const isWaiting = isScaledAway && isSurplus(set, ordinal) && !mayShrink;
-    const { owners, hasConflict } =
-      pod === undefined || isWaiting ? decideIdleOwners(claim, set) : decideOwners(claim, set, pod);
-    const { namespace, name, uid, resourceVersion, ownerReferences = [] } = claim.metadata;
-    if (hasConflict) {
+    if (pod === undefined && isDue(claim, set, ordinal)) {
+      // The pod may have left the set by a change of its labels, and still run.
+      const released = client
+        .informer('Pod')
+        .get({ namespace, name: `${set.metadata.name}-${ordinal}` });
+      if (released === undefined && deletionTimestamp === undefined) {
+        await deleteIfPresent(client, 'PersistentVolumeClaim', claim);
+      }
+      continue;
+    }
+    const retention =
+      pod === undefined
+        ? decideIdleOwners(claim, set)
+        : decideOwners(claim, set, { pod, ...scaleDown });
+    if (retention.hasConflict) {
       const text = `The retention policy is ignored for PersistentVolumeClaim ${name}, which has another controller in its ownerReferences`;
       events.event(ownerOf(set), 'Warning', 'ConflictingController', text);
     }
-    const isSame =
-      owners.length === ownerReferences.length &&
-      owners.every((owner) => ownerReferences.some((other) => sameStatus(owner, other)));
-    if (isSame) continue;
-    const body = { metadata: { uid, resourceVersion, ownerReferences: owners } };
-    const key = { namespace, name };
-    await ifFound(client.patch('PersistentVolumeClaim', key, { type: 'merge', body }));
+    await writeRetention(client, set, { claim, retention });
   }
+}
+
+async function writeRetention(
+  client: Client,
+  set: StatefulSet,
+  { claim, retention }: { readonly claim: PersistentVolumeClaim; readonly retention: Retention },
+): Promise<void> {
+  const { owners, isAnnotated = false } = retention;
+  const { namespace, name, uid, resourceVersion, ownerReferences = [] } = claim.metadata;
+  const hasOwners =
+    owners.length === ownerReferences.length &&
+    owners.every((owner) => ownerReferences.some((other) => sameStatus(owner, other)));
+  const isAnnotationRight = isAnnotated === isAnnotatedBy(claim, set);
+  if (hasOwners && isAnnotationRight) return;
+  const annotations = { [SCALED_DOWN_BY]: isAnnotated ? set.metadata.uid : null };
+  const metadata = { uid, resourceVersion, ownerReferences: owners };
+  const body = { metadata: isAnnotationRight ? metadata : { ...metadata, annotations } };
+  await ifFound(
+    client.patch('PersistentVolumeClaim', { namespace, name }, { type: 'merge', body }),
+  );
 }
 
 /**

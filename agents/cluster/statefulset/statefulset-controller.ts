@@ -25,6 +25,7 @@ import {
   addClaimIndex,
   hasCondemnedClaim,
   makeClaims,
+  ownsAnyClaim,
   reconcileClaims,
   setsOfClaim,
 } from './claims.ts';
@@ -38,20 +39,31 @@ import { identityLabels, lacksIdentity, ordinalOf, ownerOf, statefulPod } from '
  */
 const AWAY_MS = 300;
 const CHANGES_ONLY = { changesOnly: true };
+/** While a pod owns its claim, `mayOldReleaseLead` is polled at this interval. */
+const RELEASE_POLL_MS = 2000;
+
+export type StatefulSetOptions = {
+  /** True while release 0.5.0 or an earlier one may lead next. Default: never. */
+  readonly mayOldReleaseLead?: () => boolean;
+};
 
 /** Creates the StatefulSet controller. */
-export function createStatefulSetController(deps: ControllerDeps) {
+export function createStatefulSetController(
+  deps: ControllerDeps,
+  options: StatefulSetOptions = {},
+) {
   const owners = ownersOf('StatefulSet');
   return podOwnersController(
     deps,
     { name: 'statefulset', component: 'statefulset-controller', owners },
-    (context, keeper) => new StatefulSetController(context, keeper),
+    (context, keeper) => new StatefulSetController(context, keeper, options),
   );
 }
 
 class StatefulSetController implements PodOwnersWork<StatefulSet> {
   readonly #context: ControllerContext;
   readonly #keeper: PodKeeper;
+  readonly #mayOldReleaseLead: () => boolean;
   /** The deletion times of the pods deleted within the last AWAY_MS, by key, oldest first. */
   readonly #gone = new Map<string, number>();
   readonly #streaks = new RejectionStreaks(({ metadata }) => metadata.name);
@@ -70,9 +82,10 @@ class StatefulSetController implements PodOwnersWork<StatefulSet> {
     },
   ];
 
-  constructor(context: ControllerContext, keeper: PodKeeper) {
+  constructor(context: ControllerContext, keeper: PodKeeper, options: StatefulSetOptions) {
     this.#context = context;
     this.#keeper = keeper;
+    this.#mayOldReleaseLead = options.mayOldReleaseLead ?? (() => false);
     addOwnerIndex(context.client.informer('ControllerRevision'));
     addClaimIndex(context.client);
     const unsubscribe = context.client.informer('Pod').subscribe(
@@ -146,6 +159,7 @@ class StatefulSetController implements PodOwnersWork<StatefulSet> {
     const claimFailure = await reconcileClaims(this.#context, set, {
       pods: before.pods,
       mayShrink: mayShrink(before),
+      mayOldReleaseLead: this.#mayOldReleaseLead,
     }).then(
       () => undefined,
       (error: unknown) => ({ error }),
@@ -173,7 +187,11 @@ class StatefulSetController implements PodOwnersWork<StatefulSet> {
     if (failure) throw failure.error;
     await this.#deleteOldRevisions(await inputs());
     await this.#restoreIdentities(await inputs());
-    const waits = [...(againMs === undefined ? [] : [againMs]), ...(awayMs > 0 ? [awayMs] : [])];
+    const waits = [
+      ...(againMs === undefined ? [] : [againMs]),
+      ...(awayMs > 0 ? [awayMs] : []),
+      ...(ownsAnyClaim(client, set, before.pods) ? [RELEASE_POLL_MS] : []),
+    ];
     return waits.length === 0
       ? { kind: 'done' }
       : { kind: 'again', afterMs: Math.min(...waits) + 1 };

@@ -30,6 +30,7 @@ import { allKinds } from '../../resources/registry.ts';
 import { cidrsOf } from '../../settings/cluster-cidrs.ts';
 import type { NodeContext } from '../context.ts';
 import { certificateSigner } from '../serving/certificates.ts';
+import { mayOldReleaseLead } from './old-leaders.ts';
 
 export type ControllerComponents = {
   readonly actors: ActorSystem;
@@ -37,7 +38,7 @@ export type ControllerComponents = {
   readonly client: Client;
   readonly comparison: Pick<ClockComparison, 'compareIfInDoubt'>;
   readonly authorizer: Authorizer;
-  readonly features: Pick<ReplicaFeatures, 'kinds' | 'roles'>;
+  readonly features: Pick<ReplicaFeatures, 'kinds' | 'roles' | 'holdsLevel'>;
   readonly featureParts: readonly ReplicaParts[];
   readonly journal: Journal;
   readonly leaseRequests: LeaseRequests;
@@ -115,6 +116,10 @@ export function startControllers(
     },
     podGc: { terminatedPodThreshold: config.terminatedPodGcThreshold },
     persistentVolumes: { cloudVolumes: config.cloudVolumes },
+    statefulSets: {
+      mayOldReleaseLead: () =>
+        mayOldReleaseLead(client.informer('Node'), features.holdsLevel(core.state)),
+    },
   });
   const ownTerm = () =>
     consensus.status().role === 'leader' ? core.state.fenceTerm(CLUSTER_FENCE) : undefined;

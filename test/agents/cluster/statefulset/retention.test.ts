@@ -2,6 +2,7 @@
 
 import t from 'tap';
 import { addClaimIndex, reconcileClaims } from '../../../../agents/cluster/statefulset/claims.ts';
+import { SCALED_DOWN_BY } from '../../../../agents/cluster/statefulset/retention.ts';
 import type { Pod, StatefulSet } from '../../../../agents/common/kinds.ts';
 import type { EventRecorder } from '../../../../src/client/events.ts';
 import type { KubeObject, OwnerReference } from '../../../../src/resources/types.ts';
@@ -14,6 +15,11 @@ type Case = {
   readonly claims?: readonly string[];
   readonly owner?: Partial<OwnerReference>;
   readonly mayShrink?: boolean;
+  /** Release 0.5.0 may lead next. */
+  readonly isMixed?: boolean;
+  readonly annotatedBy?: string;
+  /** The name of a pod that has left the set. */
+  readonly released?: string;
   readonly pod?: {
     readonly name: string;
     readonly nodeName?: string;
@@ -23,6 +29,8 @@ type Case = {
 
 const SCALED = { policy: { whenScaled: 'Delete' } };
 const SURPLUS = { ...SCALED, claims: ['data-db-1'], pod: { name: 'db-1' } };
+const MIXED = { ...SURPLUS, isMixed: true };
+const ANNOTATED = { ...SCALED, claims: ['data-db-1'], annotatedBy: 'db' };
 const DELETED = { policy: { whenDeleted: 'Delete' } };
 const OF_POD = { kind: 'Pod', name: 'db-1', uid: 'db-1', controller: true };
 
@@ -34,22 +42,30 @@ async function writesOf(given: Case): Promise<string> {
     owner,
     pod,
     mayShrink = true,
+    isMixed = false,
+    annotatedBy,
+    released,
   } = given;
   const informers = new FakeInformers();
   const writes: string[] = [];
   const client = informers.clientWith({
     create: async (_: string, { metadata }: KubeObject) => writes.push(`create ${metadata.name}`),
     delete: async (_: string, { name }: { name: string }) => writes.push(`delete ${name}`),
-    patch: async (_: string, { name }: { name: string }, { body }: { body: KubeObject }) =>
-      writes.push(`${name} of [${body.metadata.ownerReferences?.map(({ uid }) => uid)}]`),
+    patch: async (_: string, { name }: { name: string }, { body }: { body: KubeObject }) => {
+      const { ownerReferences, annotations } = body.metadata;
+      const by = annotations === undefined ? '' : ` by ${annotations[SCALED_DOWN_BY]}`;
+      writes.push(`${name} of [${ownerReferences?.map(({ uid }) => uid)}]${by}`);
+    },
   });
   addClaimIndex(client);
   const ownerReferences = owner
     ? [{ apiVersion: 'v1', kind: 'Any', name: 'other', uid: 'other', ...owner }]
     : [];
+  const annotations = annotatedBy ? { [SCALED_DOWN_BY]: annotatedBy } : {};
+  if (released) informers.put('Pod', { metadata: { namespace: 'default', name: released } });
   for (const name of claims)
     informers.put('PersistentVolumeClaim', {
-      metadata: { namespace: 'default', name, ownerReferences },
+      metadata: { namespace: 'default', name, ownerReferences, annotations },
     });
   const set = {
     metadata: { namespace: 'default', name: 'db', uid: 'db' },
@@ -66,7 +82,11 @@ async function writesOf(given: Case): Promise<string> {
     : [];
   const event = (_: unknown, _type: string, reason: string) => writes.push(reason);
   const events = { event } as unknown as EventRecorder;
-  await reconcileClaims({ client, events }, set, { pods, mayShrink });
+  await reconcileClaims({ client, events }, set, {
+    pods,
+    mayShrink,
+    mayOldReleaseLead: () => isMixed,
+  });
   return writes.join() || 'nothing';
 }
 
@@ -84,6 +104,19 @@ const CASES: Record<string, readonly [Case, string]> = {
     { ...SURPLUS, policy: { whenScaled: 'Delete', whenDeleted: 'Delete' }, owner: { uid: 'db' } },
     'data-db-1 of [db-1]',
   ],
+  'an old release may lead': [MIXED, 'data-db-1 of [] by db'],
+  'a downgrade begins while the scale-down waits': [
+    { ...MIXED, owner: OF_POD, mayShrink: false },
+    'data-db-1 of [] by db',
+  ],
+  'the upgrade is over': [{ ...SURPLUS, annotatedBy: 'db' }, 'data-db-1 of [db-1] by null'],
+  'annotated, and the pod is gone': [ANNOTATED, 'delete data-db-1'],
+  'annotated, and owned by the set': [{ ...ANNOTATED, owner: { uid: 'db' } }, 'delete data-db-1'],
+  'annotated, and wanted again': [{ ...ANNOTATED, start: 1 }, 'data-db-1 of [] by null'],
+  'annotated, and back at Retain': [{ ...ANNOTATED, policy: {} }, 'data-db-1 of [] by null'],
+  'annotated, with another owner': [{ ...ANNOTATED, owner: {} }, 'data-db-1 of [other] by null'],
+  'annotated by an earlier set': [{ ...ANNOTATED, annotatedBy: 'old' }, 'nothing'],
+  'annotated, and the pod has left the set': [{ ...ANNOTATED, released: 'db-1' }, 'nothing'],
   'names that only look alike': [
     { ...SURPLUS, claims: ['data-db-01', 'data-db-old', 'logs-db-1'] },
     'nothing',
