@@ -15,6 +15,7 @@ import { runInSharedBudget } from '../../../src/lib/event-loop/time-budget.ts';
 import { heldSpec, sameResources } from '../../../src/resources/core/pod/resize.ts';
 import { countQuota, type Stock } from '../../../src/resources/core/quota/charge.ts';
 import { chargedUntilMs } from '../../../src/resources/core/quota/pod-usage.ts';
+import { isBounded } from '../../../src/resources/core/quota/scopes.ts';
 import type { KubeObject, ResourceKind } from '../../../src/resources/types.ts';
 import type { Pod, ResourceQuota } from '../../common/kinds.ts';
 import { sameStatus, writeStatus } from '../../common/writes.ts';
@@ -157,6 +158,8 @@ function mayReleaseQuota(kind: string, event: InformerEvent<KubeObject>): boolea
 
 function sameUsage(pod: Pod, previous: Pod): boolean {
   if (chargedUntilMs(pod) !== chargedUntilMs(previous)) return false;
+  // A pod that gets a deadline leaves the scope NotTerminating.
+  if (isBounded(pod) !== isBounded(previous)) return false;
   // A pod of generation 1 was never resized.
   return pod.metadata.generation === 1 || sameResources(heldSpec(pod), heldSpec(previous));
 }

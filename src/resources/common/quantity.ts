@@ -114,6 +114,11 @@ export function unitsOf(quantity: Quantity): number {
   return Number(ceilDivide(quantity.nanos, NANO));
 }
 
+/** The quantity rounded up to whole units, in the same format. */
+export function roundUp({ nanos, format }: Quantity): Quantity {
+  return quantityFromUnits(ceilDivide(nanos, NANO), format);
+}
+
 /** Thousandths, rounded up (milli-CPU). */
 export function milliOf(quantity: Quantity): number {
   return Number(ceilDivide(quantity.nanos, NANO / 1000n));

@@ -88,6 +88,8 @@ t.test('quota: services, claims and other kinds have their own resources', (t) =
     'gold.storageclass.storage.k8s.io/persistentvolumeclaims': '1',
     'gold.storageclass.storage.k8s.io/requests.storage': '5Gi',
   });
+  const fractional = { metadata, spec: { resources: { requests: { storage: '1.1Gi' } } } };
+  t.has(usage('persistentvolumeclaims', fractional), { 'requests.storage': '1181116007' });
   t.strictSame(usage('secrets', { metadata }), { 'count/secrets': '1', secrets: '1' });
   t.strictSame(usage('deployments', { metadata }, 'apps'), { 'count/deployments.apps': '1' });
   t.end();

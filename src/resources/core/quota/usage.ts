@@ -2,7 +2,12 @@
 
 import { type Amounts, addAmounts, NO_AMOUNTS } from '../../common/amounts.ts';
 import { RESULTS_MAX } from '../../common/device-claims.ts';
-import { compareQuantities, quantityFromUnits, quantityOf } from '../../common/quantity.ts';
+import {
+  compareQuantities,
+  quantityFromUnits,
+  quantityOf,
+  roundUp,
+} from '../../common/quantity.ts';
 import type { PersistentVolumeClaim, Pod, ResourceClaim, Service } from '../../generated/kinds.ts';
 import type { KubeObject } from '../../types.ts';
 import { CLASS_ANNOTATION } from '../volumes/storage.ts';
@@ -119,7 +124,8 @@ function claimUsage({ metadata, spec, status }: PersistentVolumeClaim): Amounts 
   // `status.allocatedResources` counts until a cancelled expansion is reverted by the storage
   // provider.
   const allocated = quantityOf(status?.allocatedResources?.['storage']);
-  usage.set('requests.storage', compareQuantities(asked, allocated) >= 0 ? asked : allocated);
+  const larger = compareQuantities(asked, allocated) >= 0 ? asked : allocated;
+  usage.set('requests.storage', roundUp(larger));
   const className = metadata.annotations?.[CLASS_ANNOTATION] ?? spec.storageClassName ?? '';
   if (className === '') return usage;
   for (const name of ['persistentvolumeclaims', 'requests.storage']) {

@@ -176,3 +176,17 @@ t.test("quota: a change of a claim's status releases usage", async (t) => {
   await cluster.pass(1000);
   t.strictSame(used(cluster), { 'requests.storage': '1Gi' });
 });
+
+t.test('quota: a pod that gets a deadline leaves the scope NotTerminating', async (t) => {
+  const cluster = await started(t);
+  const { client } = cluster;
+  const { metadata } = await client.create('Pod', pod('a'));
+  const spec = { hard: { pods: '1' }, scopes: ['NotTerminating'] };
+  await client.create('ResourceQuota', { ...quota({}), spec });
+  await cluster.until('it is counted', () => used(cluster)['pods'] === '1');
+  await cluster.pass(10_000);
+  const body = { spec: { activeDeadlineSeconds: 600 } };
+  await client.patch('Pod', metadata, { type: 'merge', body });
+  await cluster.pass(1000);
+  t.strictSame(used(cluster), { pods: '0' });
+});
