@@ -11,7 +11,7 @@ import type { Clock } from '../../../src/lib/clock.ts';
 import { runYielding } from '../../../src/lib/event-loop/time-budget.ts';
 import { ofFamily } from '../../../src/lib/ip.ts';
 import type { EndpointSlice, Pod, Service } from '../../../src/resources/generated/kinds.ts';
-import { HEADLESS_LABEL } from '../../common/headless-label.ts';
+import { isHiddenFromProxy } from '../../common/headless-label.ts';
 import { isWeighted } from '../../common/load-balancers.ts';
 import { countLocalEndpoints, type LocalNode, placeOf } from '../common/endpoints.ts';
 import { API_SERVICE_KEY, type ApiRoute, splitApiRoute } from './api-route.ts';
@@ -77,8 +77,7 @@ const INDEX = 'proxy-service';
 const keyText = ({ namespace, name }: ObjectKey): string => `${namespace}/${name}`;
 const servicesOfSlice = ({ metadata }: EndpointSlice): readonly string[] => {
   const name = metadata.labels?.[SERVICE_LABEL];
-  const isHeadless = metadata.labels?.[HEADLESS_LABEL] !== undefined;
-  return name && !isHeadless ? [`${metadata.namespace}/${name}`] : [];
+  return name && !isHiddenFromProxy(metadata.labels) ? [`${metadata.namespace}/${name}`] : [];
 };
 const hostPortsId = (containerId: string): string => `host-ports ${containerId}`;
 

@@ -672,3 +672,17 @@ t.test('proxy: a slice with the headless label gives no backends', async (t) => 
   await pass(5);
   t.notMatch(await table(), '10.244.1.2');
 });
+
+t.test('proxy: a headless label that a leader of 0.5.0 has copied is ignored', async (t) => {
+  const { informers, nftables, proxy } = world(t);
+  const plain = slice('web', ['10.244.1.2']);
+  const labels = {
+    ...plain.metadata.labels,
+    'service.kubernetes.io/headless': '',
+    'endpointslice.kubernetes.io/managed-by': 'endpointslice-controller.k8s.io',
+  };
+  informers.put('Service', service('web', '10.96.0.10'));
+  informers.put('EndpointSlice', { ...plain, metadata: { ...plain.metadata, labels } });
+  await proxy.start();
+  t.match(JSON.stringify(await nftables.list('table ip skein')), '10.244.1.2');
+});
