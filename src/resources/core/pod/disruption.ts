@@ -24,6 +24,11 @@ export const NODE_GONE: PodDisruption = {
 };
 
 const TYPE = 'DisruptionTarget';
+/** The reasons for which Kubernetes sets no observedGeneration in the condition. */
+const WITHOUT_GENERATION: ReadonlySet<PodDisruption['reason']> = new Set([
+  'EvictionByEvictionAPI',
+  'DeletionByDeviceTaintManager',
+]);
 
 /**
  * Returns a copy of the pod with the condition DisruptionTarget. A pod that already has the
@@ -34,8 +39,7 @@ export function withDisruption(pod: Pod, disruption: PodDisruption, nowIso: stri
   const { phase, conditions = [] } = pod.status ?? {};
   if (phase === 'Succeeded' || phase === 'Failed' || isConditionTrue(pod, TYPE)) return pod;
   const { generation } = pod.metadata;
-  // In Kubernetes the controllers name the generation that they saw, and the eviction API does not.
-  const isObserved = generation !== undefined && disruption.reason !== 'EvictionByEvictionAPI';
+  const isObserved = generation !== undefined && !WITHOUT_GENERATION.has(disruption.reason);
   const condition = {
     type: TYPE,
     status: 'True',

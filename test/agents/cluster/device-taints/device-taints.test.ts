@@ -125,6 +125,7 @@ t.test('eviction: a rule is tried with None, and evicts with NoExecute', async (
   t.match(findCondition(deleted.get('plain'), 'DisruptionTarget'), {
     reason: 'DeletionByDeviceTaintManager',
   });
+  t.equal(findCondition(deleted.get('plain'), 'DisruptionTarget')?.observedGeneration, undefined);
   cluster.clock.advance(10_000);
   await says('2 pods evicted');
   t.match(condition(), { status: 'False', reason: 'Completed' });
