@@ -61,7 +61,7 @@ async function writesOf(given: Case): Promise<string> {
   const ownerReferences = owner
     ? [{ apiVersion: 'v1', kind: 'Any', name: 'other', uid: 'other', ...owner }]
     : [];
-  const annotations = annotatedBy ? { [SCALED_DOWN_BY]: annotatedBy } : {};
+  const annotations: Record<string, string> = annotatedBy ? { [SCALED_DOWN_BY]: annotatedBy } : {};
   if (released) informers.put('Pod', { metadata: { namespace: 'default', name: released } });
   for (const name of claims)
     informers.put('PersistentVolumeClaim', {
