@@ -2,7 +2,7 @@
  * Validation of a custom resource's content: its values, its embedded resources, and duplicates in
  * lists of type set or map. CEL rules run last, because they rely on those checks.
  */
-import { invalid } from '../common/field-errors.ts';
+import { fieldErrorText, invalid } from '../common/field-errors.ts';
 import type { CustomResourceSubresourceScale } from '../generated/kinds.ts';
 import type { SchemaNode } from '../schema-types.ts';
 import type { FieldError, KubeObject } from '../types.ts';
@@ -23,11 +23,11 @@ const UNCHECKED =
   'some validation rules were not checked because the object was invalid; correct the existing errors to complete validation';
 
 /**
- * Validates an object, and returns its errors after those already `found`. If `old` is given,
+ * Validates an object, and returns its errors after those of its metadata. If `old` is given,
  * unchanged values pass the schema, and their failed rules are marked as excused (ratcheting).
  */
 export type ContentCheck = (
-  found: readonly FieldError[],
+  metadataErrors: (state: KubeObject) => readonly FieldError[],
   object: KubeObject,
   old?: KubeObject,
 ) => FieldError[];
@@ -38,18 +38,24 @@ export function contentCheck(
   scale: CustomResourceSubresourceScale | undefined,
 ): ContentCheck {
   const rules = new Rules(root);
-  return (found, object, old) => {
+  return (metadataErrors, object, old) => {
     const errors = [
-      ...found,
+      ...metadataErrors(object),
       ...validateValue(object, root, '', old),
       ...(scale === undefined ? [] : replicaErrors(scale, object)),
       ...embeddedErrors(object, root, ''),
       ...newDuplicates(root, object, old),
     ];
     if (!root.hasRules) return errors;
-    if (errors.some(({ type }) => BLOCKING.has(type))) {
-      return [...errors, invalid(ROOT_FIELD, null, UNCHECKED)];
+    let blocking = errors.filter(({ type }) => BLOCKING.has(type));
+    if (blocking.length > 0 && old !== undefined) {
+      // `refuseChange` forgives the errors of metadata and embedded resources that the stored
+      // object has too. If those errors blocked the rules, the update would be stored unchecked.
+      const stored = [...metadataErrors(old), ...embeddedErrors(old, root, '')];
+      const forgiven = new Set(stored.map(fieldErrorText));
+      blocking = blocking.filter((error) => !forgiven.has(fieldErrorText(error)));
     }
+    if (blocking.length > 0) return [...errors, invalid(ROOT_FIELD, null, UNCHECKED)];
     return [...errors, ...rules.check(object, old)];
   };
 }

@@ -50,8 +50,11 @@ export function customKind(
   const deprecation = deprecationOf(definition, version);
   const naming = { nameRule: 'dns-subdomain', namespaced: scope === 'Namespaced' } as const;
   const change = (object: KubeObject, old: KubeObject): FieldError[] => {
-    const found = validateObjectMetaUpdate(object.metadata, old.metadata);
-    return check()([...found, ...validateObjectMeta(object.metadata, naming)], object, old);
+    const metadataErrors = ({ metadata }: KubeObject): FieldError[] => [
+      ...validateObjectMetaUpdate(metadata, old.metadata),
+      ...validateObjectMeta(metadata, naming),
+    ];
+    return check()(metadataErrors, object, old);
   };
   return {
     group,
@@ -79,7 +82,7 @@ export function customKind(
       applyDefaults(object, root());
     },
     ...(hasStatus ? { prepareCreate: dropStatus } : { prepareUpdate: countAll }),
-    validate: (object) => check()(validateObjectMeta(object.metadata, naming), object),
+    validate: (object) => check()(({ metadata }) => validateObjectMeta(metadata, naming), object),
     validateUpdate: change,
     validateStatusUpdate: change,
     ...(deprecation === undefined ? {} : { deprecated: deprecation }),

@@ -112,3 +112,27 @@ t.test('a stricter schema excuses the items of a list only if it pairs them by k
   t.strictSame(await refused({ map: [b, a] }), [], 'another order is no change');
   t.strictSame(await refused({ map: [{ name: 'c', size: 1 }, a, b] }), []);
 });
+
+t.test('rules still run if the stored object has an error that would block them', async (t) => {
+  const size = ruled(whole, 'self >= oldSelf');
+  const open = { type: 'object', 'x-kubernetes-preserve-unknown-fields': true };
+  const cases: readonly [what: string, before: object, after: object, value: unknown][] = [
+    ['type', text, whole, 'long'],
+    ['too long', text, { ...text, maxLength: 1 }, 'long'],
+    ['too many', list(whole), { ...list(whole), maxItems: 1 }, [1, 2]],
+    ['not supported', text, { ...text, enum: ['short'] }, 'long'],
+    ['required', object({ a: whole }), { ...object({ a: whole }), required: ['a'] }, {}],
+    ['embedded resource', open, { ...open, 'x-kubernetes-embedded-resource': true }, {}],
+  ];
+  for (const [what, before, after, other] of cases) {
+    const status = object({ size });
+    const content = { size: 7, other };
+    const { refused, redefine } = await withRecord(t, { size, status, other: before }, content);
+    await redefine({ size, status, other: after });
+    t.strictSame(await refused({ size: 8 }), [], what);
+    t.strictSame(await refused({ size: 1 }), ['size'], what);
+    t.strictSame(await refused({ status: { size: 7 } }, '/status'), [], what);
+    t.strictSame(await refused({ status: { size: 1 } }, '/status'), ['status.size'], what);
+    t.strictSame(await refused({ size: 'a' }), ['size', '<nil>'], 'a new error blocks the rules');
+  }
+});

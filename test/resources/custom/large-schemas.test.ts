@@ -41,9 +41,12 @@ t.test('large schemas: rules are compiled for existing values only', async (t) =
   const schema = { type: 'object', properties: { spec: tree(5, looks) } };
   const check = contentCheck(compileSchema(schema), undefined);
   const object = (spec: unknown) => ({ metadata: { name: 'x' }, spec }) as unknown as KubeObject;
-  t.same(check([], object({ part0: { part0: {} } })), []);
+  t.same(
+    check(() => [], object({ part0: { part0: {} } })),
+    [],
+  );
   looks.count = 0;
-  const errors = check([], object({ part0: { part1: {} } })).map(fieldErrorText);
+  const errors = check(() => [], object({ part0: { part1: {} } })).map(fieldErrorText);
   t.same(errors, [`spec.part0: Invalid value: "object": failed rule: ${RULE}`]);
   t.ok(looks.count < 100, `of 781 places with more below them: ${looks.count}`);
 });

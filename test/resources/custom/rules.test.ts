@@ -22,7 +22,9 @@ function errorsOf(spec: JSONSchemaProps, value: unknown, old?: unknown): string[
   const check = contentCheck(compileSchema(schema(spec)), undefined);
   const object = (spec: unknown) => ({ metadata: { name: 'x' }, spec }) as unknown as KubeObject;
   const errors =
-    old === undefined ? check([], object(value)) : check([], object(value), object(old));
+    old === undefined
+      ? check(() => [], object(value))
+      : check(() => [], object(value), object(old));
   return errors.filter(({ onUpdate }) => onUpdate !== 'excused').map(fieldErrorText);
 }
 
