@@ -24,6 +24,8 @@ export type SandboxRun = {
   readonly deadlineMs: number;
   /** Default 16 MiB. */
   readonly outputBytesMax?: number;
+  /** Gets the standard error of a run that succeeds. Default: it is dropped. */
+  readonly onStderr?: (text: string) => void;
 };
 
 /** Its message is the program's standard error, if there is any. */
@@ -115,6 +117,7 @@ export async function runInSandbox(run: SandboxRun, signal: AbortSignal): Promis
     },
   });
   if (outcome.error !== undefined) throw new SandboxError(outcome);
+  run.onStderr?.(outcome.stderr);
   return output.subarray(0, length);
 }
 

@@ -282,8 +282,9 @@ async function run(running: Running, operation: Operation): Promise<string | und
       token,
     ),
   );
-  const printed = await orProblem(running, ended);
-  if (typeof printed === 'string') return printed;
+  const output = await orProblem(running, ended);
+  if (typeof output === 'string') return output;
+  const { record: printed, warnings } = output;
   if (printed !== undefined) {
     const mustWait = operation.kind === 'upgrade' && operation.skipsWait;
     const unready = mustWait ? await awaitReady(running, running.clock) : undefined;
@@ -294,7 +295,9 @@ async function run(running: Running, operation: Operation): Promise<string | und
     await running.writer.report(attemptHealth(running.attempt), {
       manifestDigest,
       unrepaired: undefined,
+      warnings: warnings.length > 0 ? [...warnings] : undefined,
     });
+    if (warnings.length > 0) running.writer.warn('ApiWarning', warnings.join('; '));
   }
   const latest = (await running.history.readIfAllowed())?.at(-1);
   const isDone =

@@ -153,6 +153,9 @@ const ATTEMPT = object({
   fault: FAULT,
 });
 
+/** The most entries in `status.warnings`. */
+export const WARNINGS_MAX = 16;
+
 const STATUS = object({
   revision: about('The newest revision of the release.', int32()),
   digest: about('Of the chart and values that were deployed last.', text()),
@@ -161,6 +164,7 @@ const STATUS = object({
   unfinished: about('Jobs and pods that have yet to succeed.', list(text())),
   unrepaired: about('Objects that are left as they were found.', list(text())),
   drift: about('Objects that were repaired lately.', list(text(0, DRIFT_CHARACTERS_MAX))),
+  warnings: about("The API's warnings at the last installation or upgrade.", list(text())),
   attempt: about('A change of the release that has not succeeded yet.', ATTEMPT),
   jobName: about("Set only by k3s' helm-controller.", text()),
   // Laxer than Kubernetes' conditions, since k3s' helm-controller writes no timestamps in them.

@@ -59,7 +59,7 @@ t.test('charts: the definitions are valid, and a change needs a new revision', a
     await t.resolves(cluster.client.create(CRD, structuredClone(one)));
   t.same(
     [REVISION, hash('sha256', canonicalJson(CHART_DEFINITIONS)).slice(0, 12)],
-    [2, 'b15d5f4934cd'],
+    [3, '47a448993bab'],
   );
 });
 

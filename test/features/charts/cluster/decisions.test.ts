@@ -4,6 +4,7 @@ import {
   decideChart,
 } from '../../../../src/features/charts/cluster/decide-chart.ts';
 import { type Desired, desiredOf } from '../../../../src/features/charts/cluster/desired.ts';
+import { apiWarnings } from '../../../../src/features/charts/cluster/helm/api-warnings.ts';
 import { downloadRun, releaseRun } from '../../../../src/features/charts/cluster/helm/commands.ts';
 import { errorText } from '../../../../src/features/charts/cluster/helm/error-text.ts';
 import type {
@@ -197,4 +198,14 @@ t.test("charts: helm's error names the field whose values it cannot parse", asyn
     'failed to parse the key k of the Secret s: yaml: line 2: no',
     'failed to parse spec.valuesContent of the HelmChartConfig: yaml: line 2: no',
   ]);
+});
+
+t.test("charts: the API's warnings are read in both of client-go's forms", async (t) => {
+  const desired = desire(SECRET, { k: 'password: "open-sesame"' });
+  const stderr = String.raw`WARNING: This chart is deprecated
+W0104 05:16:14.666574    2116 warnings.go:70] unknown field "spec.old"
+I0104 05:16:14.714469    2116 warnings.go:110] "Warning: \"open-sesame\" is no address"
+I0104 05:16:14.814469    2116 warnings.go:110] "Warning: \"open-sesame\" is no address"
+`;
+  t.strictSame(apiWarnings(stderr, desired), ['unknown field "spec.old"', '"***" is no address']);
 });

@@ -57,6 +57,28 @@ async function interruptHook(site: Site): Promise<void> {
 }
 
 export const RELEASE_CASES: Record<string, (t: Test, helm: string) => Promise<void>> = {
+  async "the API's warnings are in the status until a run has none"(t, helm) {
+    const site = await startSite(t, helm);
+    const extra = {
+      apiVersion: 'policy/v1beta1',
+      kind: 'PodSecurityPolicy',
+      metadata: { name: 'shop' },
+      spec: { runAsUser: { rule: 'RunAsAny' } },
+    };
+    await site.create(helmChart(SHOP, { ...BASE, values: { extra } }));
+    await site.reaches(SHOP, 'Deployed');
+    const warning = /^a PodSecurityPolicy is stored but not enforced.*enforce$/;
+    t.match(site.chart(SHOP)?.status?.warnings, [warning]);
+    t.equal(site.chart(SHOP)?.status?.warnings?.length, 1, 'each once');
+    await site.until(() => site.event('ApiWarning'));
+    t.match(site.event('ApiWarning'), { type: 'Warning', message: warning });
+    for (const other of [1, 2]) {
+      await site.patch(SHOP, { spec: { values: { extra: null, other } } });
+      await site.reaches(SHOP, 'Deployed');
+    }
+    t.equal(site.chart(SHOP)?.status?.warnings, undefined);
+  },
+
   async 'a chart waits for helm, follows its values, and is uninstalled'(t, helm) {
     const site = await startSite(t);
     const metadata = { namespace: 'kube-system', name: 'shop' };

@@ -8,6 +8,7 @@ import { proxyVariables, runInSandbox, type SandboxRun } from '../../../../lib/l
 import type { ChartFault } from '../../kinds/helm-chart.ts';
 import type { Desired } from '../desired.ts';
 import type { ReleaseRecord } from '../history.ts';
+import { apiWarnings } from './api-warnings.ts';
 import { type Deployment, downloadRun, type Operation, releaseRun } from './commands.ts';
 
 export type HelmHost = {
@@ -27,8 +28,14 @@ export type Helm = {
   fetch(desired: Desired): Promise<Buffer>;
   /** Returns the revision that a run would make. */
   preview(desired: Desired, deployment: Deployment, token: string): Promise<ReleaseRecord>;
-  /** Returns the revision that an installation or upgrade has made. */
-  run(desired: Desired, operation: Operation, token: string): Promise<ReleaseRecord | undefined>;
+  run(desired: Desired, operation: Operation, token: string): Promise<HelmOutput>;
+};
+
+export type HelmOutput = {
+  /** The revision that an installation or upgrade has made. */
+  readonly record: ReleaseRecord | undefined;
+  /** What the API has warned helm of. */
+  readonly warnings: readonly string[];
 };
 
 /** Helm 3.13 is the first version that supports labels on releases. */
@@ -80,7 +87,12 @@ export async function findHelm(host: HelmHost, signal: AbortSignal): Promise<Hel
     async run(desired, operation, token) {
       const kubeconfig = host.kubeconfig(token);
       const run = releaseRun(desired, operation, { major, kubeconfig });
-      return parseRecord(await helm(run));
+      let warnings: readonly string[] = [];
+      const onStderr = (text: string): void => {
+        warnings = apiWarnings(text, desired);
+      };
+      const record = parseRecord(await helm({ ...run, onStderr }));
+      return { record, warnings };
     },
   };
 }
