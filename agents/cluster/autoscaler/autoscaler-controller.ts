@@ -28,6 +28,7 @@ import {
   type AutoscalerDecision,
   conditionUpdate,
   decideSize,
+  observed,
   updateConditions,
 } from './decide-autoscaler.ts';
 import type { PodFigures } from './measure.ts';
@@ -246,7 +247,11 @@ class Autoscaler {
   ): Promise<void> {
     const { status = { desiredReplicas: 0 } } = autoscaler;
     const conditions = updateConditions(autoscaler, [change], this.#context.clock.nowMs());
-    await writeStatus(this.#context.client, KIND, autoscaler, { ...status, conditions });
+    await writeStatus(this.#context.client, KIND, autoscaler, {
+      ...status,
+      ...observed(autoscaler),
+      conditions,
+    });
   }
 }
 

@@ -142,18 +142,25 @@ const NOTHING = { replicas: 0, metric: '' };
  * the message.
  */
 export function updateConditions(
-  { status }: HorizontalPodAutoscaler,
+  autoscaler: HorizontalPodAutoscaler,
   changes: readonly ConditionUpdate[],
   nowMs: number,
 ): HorizontalPodAutoscalerCondition[] {
-  const before = status?.conditions ?? [];
+  const before = autoscaler.status?.conditions ?? [];
   const kept = before.filter(({ type }) => !changes.some((one) => one.type === type));
   const updates = changes.map((change) => {
     const former = before.find(({ type }) => type === change.type);
     const same = former?.status === change.status && former.lastTransitionTime;
-    return { ...change, lastTransitionTime: same || isoSeconds(nowMs) };
+    return { ...change, ...observed(autoscaler), lastTransitionTime: same || isoSeconds(nowMs) };
   });
   return [...updates, ...kept];
+}
+
+/** An autoscaler that 0.5.0 stored has no generation until its spec changes. */
+export function observed({
+  metadata: { generation },
+}: HorizontalPodAutoscaler): Pick<HorizontalPodAutoscalerStatus, 'observedGeneration'> {
+  return generation === undefined ? {} : { observedGeneration: generation };
 }
 
 /** A condition without its time. */
@@ -176,12 +183,11 @@ function decideStatus(
 ): AutoscalerDecision {
   const { lastScaleTime } = autoscaler.status ?? {};
   const updates = [...conditions, ...zeroCondition(autoscaler, wanted, desiredReplicas)];
-  const { generation } = autoscaler.metadata;
   const status = {
     currentReplicas: wanted,
     desiredReplicas,
     ...(lastScaleTime === undefined ? {} : { lastScaleTime }),
-    ...(generation === undefined ? {} : { observedGeneration: generation }),
+    ...observed(autoscaler),
     ...(currentMetrics === undefined ? {} : { currentMetrics }),
     conditions: updateConditions(autoscaler, updates, nowMs),
   };

@@ -38,6 +38,7 @@ export const horizontalPodAutoscalerKind = declareKind<HorizontalPodAutoscaler>(
   schema: 'io.k8s.api.autoscaling.v2.HorizontalPodAutoscaler',
   served: autoscalerVersions,
   hasStatus: true,
+  countsGeneration: true,
   defaults: (autoscaler) => {
     const spec = autoscaler.spec ?? { maxReplicas: 0 };
     autoscaler.spec = spec;

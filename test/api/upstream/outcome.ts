@@ -87,6 +87,8 @@ const oneLine = (text: string): string =>
 export function tidy(object: Sent, keepsEmpty = false): unknown {
   const metadata = { ...(object['metadata'] as object) } as Record<string, unknown>;
   for (const field of OWN_METADATA) delete metadata[field];
+  // Autoscalers have had a generation since 1.37, which is newer than the recorded answers.
+  if (object['kind'] === 'HorizontalPodAutoscaler') delete metadata['generation'];
   const rest = { ...object, metadata };
   if (isDefinition(object)) {
     const status = { ...(object['status'] as object) } as Record<string, unknown>;

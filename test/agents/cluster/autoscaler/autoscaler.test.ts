@@ -252,6 +252,37 @@ t.test('autoscaler: a target that is scaled to zero during a slow query stays th
   t.equal(cluster.list('Deployment')[0]?.spec.replicas, 0);
 });
 
+t.test('autoscaler: status and conditions name the generation that they are for', async (t) => {
+  const customMetrics = async () => [{ name: '', milli: 1000 }];
+  const cluster = await TestCluster.start({ agents: { usage: async () => [], customMetrics } });
+  t.teardown(() => cluster.stop());
+  const { client } = cluster;
+  await client.create('Deployment', deployment('web', { replicas: 1 }));
+  const external = {
+    metric: { name: 'jobs' },
+    target: { type: 'AverageValue', averageValue: '1' },
+  };
+  const key = { namespace: 'default', name: 'web' };
+  const scaleTargetRef = { apiVersion: 'apps/v1', kind: 'Deployment', name: 'web' };
+  const spec = { scaleTargetRef, maxReplicas: 3, metrics: [{ type: 'External', external }] };
+  await client.create('HorizontalPodAutoscaler', { metadata: key, spec });
+  await cluster.lead('autoscaler');
+  const generationsAfter = async (body: object) => {
+    await client.patch('HorizontalPodAutoscaler', key, { type: 'merge', body });
+    await cluster.pass(16_000);
+    const { metadata, status } = await client.get('HorizontalPodAutoscaler', key);
+    const conditions = (status?.conditions ?? []).map((one) => one.observedGeneration);
+    return [metadata.generation, status?.observedGeneration, conditions];
+  };
+  t.strictSame(await generationsAfter({ metadata: { labels: { a: 'b' } } }), [1, 1, [1, 1, 1]]);
+  t.strictSame(await generationsAfter({ spec: { maxReplicas: 4 } }), [2, 2, [2, 2, 2]]);
+  t.strictSame(
+    await generationsAfter({ spec: { scaleTargetRef: { name: 'missing' } } }),
+    [3, 3, [3, 2, 2]],
+    'without its target, only AbleToScale is computed again',
+  );
+});
+
 t.test('autoscaler: hanging metrics delay only their own namespace', async (t) => {
   const answer = Promise.withResolvers<void>();
   let hanging = 0;

@@ -192,6 +192,11 @@ const KNOWN: readonly Known[] = [
 
   // Later versions of Kubernetes.
   {
+    why: 'an autoscaler has a generation, as in 1.37',
+    request: /horizontalpodautoscalers/,
+    place: /metadata\/generation$/,
+  },
+  {
     why: 'Kubernetes 1.34 has this field switched off',
     request: /nodeAllocatableUpdatePeriodSeconds/,
     place: /nodeAllocatableUpdatePeriodSeconds|generation/,
