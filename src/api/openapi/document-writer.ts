@@ -3,6 +3,7 @@
  * has tens of megabytes, which would block the event loop and exceed the memory as one value.
  */
 
+import type { ReviewResource } from '../auth/reviews.ts';
 import type { Serving } from '../discovery/catalog.ts';
 import type { Dialect } from './custom-schemas.ts';
 import { type Members, memberText, objectPieces, type Pause, packMembers } from './members.ts';
@@ -25,10 +26,11 @@ const SECURITY = {
   BearerToken: { type: 'apiKey', in: 'header', name: 'authorization', description: 'Bearer token' },
 };
 
-/** The part that describes `servings`, with all types that they refer to. */
+/** The part that describes `servings` and `reviews`, with all types that they refer to. */
 export async function writePart(
   servings: Iterable<Serving>,
   { dialect, pause }: WriterOptions,
+  reviews: readonly ReviewResource[] = [],
 ): Promise<Part> {
   const collector = new SchemaCollector(dialect);
   const writer = new PathWriter(dialect, collector);
@@ -38,6 +40,9 @@ export async function writePart(
     await pause();
     for (const [path, item] of Object.entries(writer.paths(serving))) add(paths, path, item);
     for (const [name, schema] of collector.takeCustom()) add(definitions, name, schema);
+  }
+  for (const review of reviews) {
+    for (const [path, item] of Object.entries(writer.reviewPaths(review))) add(paths, path, item);
   }
   for (const [name, schema] of collector.schemas()) {
     await pause();

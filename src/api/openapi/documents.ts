@@ -10,6 +10,7 @@ import { type Clock, systemClock } from '../../lib/clock.ts';
 import { TimeBudget } from '../../lib/event-loop/time-budget.ts';
 import { KUBERNETES_VERSION } from '../../lib/version.ts';
 import type { ResourceKind } from '../../resources/types.ts';
+import { REVIEW_RESOURCES, type ReviewResource } from '../auth/reviews.ts';
 import type { KindCatalog, Serving } from '../discovery/catalog.ts';
 import { type Document, documentOf } from '../discovery/documents.ts';
 import { holdsDocument, type Pieces, sendDocument } from '../http/documents.ts';
@@ -27,6 +28,7 @@ import {
   writePart,
 } from './document-writer.ts';
 import { joinPieces, type Pause } from './members.ts';
+import { REVIEW_VERSION } from './paths.ts';
 import { encodeInWorker } from './protobuf.ts';
 import { unsupportedChaosParts } from './unsupported-chaos.ts';
 import { OPENAPI_PROTOBUF, OPENAPI_PROTOBUF_ASKED } from './v2-protobuf.ts';
@@ -156,9 +158,9 @@ export class OpenApiDocuments {
 
   async #planV3(name: string): Promise<Planned<Pieces> | undefined> {
     const servings = this.#servings(name);
-    if (servings.length === 0) return undefined;
+    if (servings.length === 0 && reviewsOf(name).length === 0) return undefined;
     const etag = await this.#tagOf(name, servings);
-    return { name, etag, write: async () => [await this.#writeV3(servings)] };
+    return { name, etag, write: async () => [await this.#writeV3(name, servings)] };
   }
 
   #inProtobuf(json: Planned<Pieces>, dialect: Dialect): Planned<Pieces> {
@@ -172,30 +174,34 @@ export class OpenApiDocuments {
    */
   async #writeV2(all: readonly Served[], remote: readonly Part[]): Promise<Pieces> {
     const options = this.#writerOptions('v2');
-    const write = async (servings: readonly Serving[], later?: Part) =>
-      packPart(await writePart(servings, options), options.pause, later);
+    const reviews = all.flatMap(({ name }) => reviewsOf(name));
     const fixed = all.flatMap(({ servings }) => servings).filter(({ kind }) => !kind.custom);
     // The built-in kinds never change, but an aggregated API may hide some, so the cached part
     // depends on which group versions are shown.
-    const shown = hashOf(
-      fixed.map(({ kind, served = kind }) => `${served.group}/${served.version}`),
-    );
+    const shown = hashOf([
+      ...fixed.map(({ kind, served = kind }) => `${served.group}/${served.version}`),
+      ...reviews.map(({ group }) => group),
+    ]);
     this.#parts.retain(new Set([V2, ...all.map(({ name }) => name)]));
-    const builtIn = await this.#parts.get({ name: V2, etag: shown, write: () => write(fixed) });
+    const builtIn = await this.#parts.get({
+      name: V2,
+      etag: shown,
+      write: async () => packPart(await writePart(fixed, options, reviews), options.pause),
+    });
     const parts = [...remote];
     for (const { name, etag, servings } of all) {
       const custom = servings.filter(({ kind }) => kind.custom);
       if (custom.length === 0) continue;
-      parts.push(
-        await this.#parts.get({ name, etag: shown + etag, write: () => write(custom, builtIn) }),
-      );
+      const write = async () => packPart(await writePart(custom, options), options.pause, builtIn);
+      parts.push(await this.#parts.get({ name, etag: shown + etag, write }));
     }
     return documentPieces([...parts, builtIn], options);
   }
 
-  async #writeV3(servings: readonly Serving[]): Promise<Buffer> {
+  async #writeV3(name: string, servings: readonly Serving[]): Promise<Buffer> {
     const options = this.#writerOptions('v3');
-    const parts = [...unsupportedChaosParts(servings), await writePart(servings, options)];
+    const own = await writePart(servings, options, reviewsOf(name));
+    const parts = [...unsupportedChaosParts(servings), own];
     return joinPieces(documentPieces(parts, options), options.pause);
   }
 
@@ -217,19 +223,20 @@ export class OpenApiDocuments {
     const kinds = servings.map(({ kind }) => kind);
     const known = this.#tags.get(name);
     if (known !== undefined && sameItems(known.kinds, kinds)) return known.etag;
-    const { etag } = documentOf(await this.#writeV3(servings));
+    const { etag } = documentOf(await this.#writeV3(name, servings));
     this.#tags.set(name, { kinds, etag });
     return etag;
   }
 
-  /** All group versions with kinds, unless they are hidden. */
+  /** All group versions with kinds or reviews, unless they are hidden. */
   #names(remote: readonly RemoteOpenApi[]): string[] {
     const names = this.#catalog.groups().flatMap(({ group, versions }) => {
       return versions.map((version) =>
         group === '' ? `api/${version}` : `apis/${group}/${version}`,
       );
     });
-    return names.filter((name) => !remote.some(({ path }) => path === `/${name}`));
+    const all = new Set([...names, ...REVIEW_RESOURCES.map(documentNameOf)]);
+    return [...all].filter((name) => !remote.some(({ path }) => path === `/${name}`));
   }
 
   #servings(name: string): readonly Serving[] {
@@ -250,6 +257,12 @@ export class OpenApiDocuments {
       while (timeBudget.isSpent) await timeBudget.yieldNow(++slicesUsed);
     };
   }
+}
+
+const documentNameOf = ({ group }: ReviewResource): string => `apis/${group}/${REVIEW_VERSION}`;
+
+function reviewsOf(name: string): readonly ReviewResource[] {
+  return REVIEW_RESOURCES.filter((review) => documentNameOf(review) === name);
 }
 
 /** The state of the definition that a document depends on; empty for a built-in kind. */

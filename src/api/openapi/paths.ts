@@ -6,6 +6,7 @@
 
 import { scaleFormOf } from '../../resources/apps/scale-forms.ts';
 import type { ResourceKind } from '../../resources/types.ts';
+import type { ReviewResource } from '../auth/reviews.ts';
 import type { Serving } from '../discovery/catalog.ts';
 import { verbsServed } from '../discovery/resource-entries.ts';
 import type { Dialect, JsonSchema } from './custom-schemas.ts';
@@ -45,6 +46,9 @@ const DELETE_PARAMETERS: readonly Parameter[] = [
   { name: 'orphanDependents', type: 'boolean', description: 'Older form of propagationPolicy.' },
   { name: 'propagationPolicy', type: 'string', description: 'Orphan, Background or Foreground.' },
 ];
+
+/** The only version in which reviews are described. */
+export const REVIEW_VERSION = 'v1';
 
 const DELETE_OPTIONS = 'io.k8s.apimachinery.pkg.apis.meta.v1.DeleteOptions';
 const PATCH = 'io.k8s.apimachinery.pkg.apis.meta.v1.Patch';
@@ -110,7 +114,34 @@ export class PathWriter {
         parameters: this.#inPath([...scope, 'name']),
       };
     }
+    for (const { name, verbs, ...body } of kind.subresources) {
+      if (verbs.join() !== 'create') continue;
+      const sent = {
+        group: body.group ?? group,
+        version: body.version ?? version,
+        kind: body.kind,
+      };
+      paths[`${collection}/{name}/${name}`] = this.#createOnly(sent, [...scope, 'name']);
+      // A Binding can also be sent without the pod's name in the path.
+      if (sent.kind === 'Binding')
+        paths[`${root}/namespaces/{namespace}/bindings`] = this.#createOnly(sent, scope);
+    }
     return { ...paths, ...this.#scalePath(serving, collection) };
+  }
+
+  /** The path of a review. */
+  reviewPaths({ group, plural, kind, namespaced }: ReviewResource): Record<string, JsonSchema> {
+    const version = REVIEW_VERSION;
+    const path = `/apis/${group}/${version}${namespaced ? '/namespaces/{namespace}' : ''}/${plural}`;
+    return { [path]: this.#createOnly({ group, version, kind }, namespaced ? ['namespace'] : []) };
+  }
+
+  #createOnly(gvk: GroupVersionKind, names: readonly string[]): JsonSchema {
+    const object = this.#collector.addSentKind(gvk);
+    return {
+      post: this.#operation('post', gvk, WRITE_PARAMETERS, object, object),
+      parameters: this.#inPath(names),
+    };
   }
 
   #deleteCollection(gvk: GroupVersionKind): JsonSchema {

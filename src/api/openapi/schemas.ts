@@ -131,6 +131,15 @@ export class SchemaCollector {
     return { object, list: { $ref: this.#prefix + listName } };
   }
 
+  /** Adds a built-in kind that is only sent, and so has no list. */
+  addSentKind(gvk: GroupVersionKind): JsonSchema {
+    const [word] = (gvk.group || 'core').split('.');
+    const name = `io.k8s.api.${word}.${gvk.version}.${gvk.kind}`;
+    const object = this.ref(name);
+    this.#mark(name, gvk);
+    return object;
+  }
+
   /**
    * A reference to a type, which is added to the document. An unknown name refers to any object.
    */
