@@ -271,6 +271,8 @@ export type ResourceKind<T extends KubeObject = KubeObject> = Validators<T> & {
   readonly warnings?: (object: T) => readonly string[];
   /** True if metadata.generation counts spec changes of this kind. */
   readonly countsGeneration: boolean;
+  /** Set if metadata.generation also counts changes of annotations. */
+  readonly countsAnnotations?: true;
   /**
    * Grace period of a delete that requests `requested` seconds (undefined: none requested); 0
    * deletes at once. Only kinds with graceful deletion (Pod) declare it.

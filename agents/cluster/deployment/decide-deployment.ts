@@ -189,7 +189,8 @@ function whenComplete(
   return { ...step, actions: [...step.actions, ...cleanUp(inputs.deployment, old)] };
 }
 
-function newReplicaSet(
+/** The ReplicaSet for the Deployment's template, as large as the rollout's limits allow. */
+export function newReplicaSet(
   deployment: Deployment,
   old: readonly ReplicaSet[],
   revision: bigint,
@@ -221,7 +222,7 @@ function newReplicaSet(
 }
 
 /** `current` with up-to-date annotations and minReadySeconds; undefined if nothing changes. */
-function upToDate(
+export function upToDate(
   deployment: Deployment,
   current: ReplicaSet,
   revision: bigint,

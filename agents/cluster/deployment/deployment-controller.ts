@@ -24,6 +24,7 @@ import {
   findCurrent,
   type RolloutDecision,
 } from './decide-deployment.ts';
+import { decideRollback, type RollbackStep } from './decide-rollback.ts';
 import { sameTemplate } from './metadata.ts';
 import { isRecreate, sizeOf } from './sizes.ts';
 
@@ -97,6 +98,11 @@ class DeploymentController {
       return { kind: 'terminal', reason: text };
     }
     const replicaSets = await this.#claim(deployment);
+    const rollback = decideRollback(deployment, replicaSets);
+    if (rollback !== undefined) {
+      await this.#rollBack(deployment, rollback);
+      return { kind: 'done' };
+    }
     const decision = decideRollout({
       deployment,
       replicaSets,
@@ -108,6 +114,12 @@ class DeploymentController {
     return decision.againMs === undefined
       ? { kind: 'done' }
       : { kind: 'again', afterMs: decision.againMs + 1000 };
+  }
+
+  async #rollBack(deployment: Deployment, step: RollbackStep): Promise<void> {
+    if (step.kind === 'prepare') return this.#perform(deployment, step.action);
+    await this.#context.client.update('Deployment', step.deployment);
+    this.#context.events.event(subjectOf(deployment), ...step.event);
   }
 
   async #perform(deployment: Deployment, action: Action): Promise<void> {

@@ -3,6 +3,7 @@
  * pod-template-hash. Pure.
  */
 
+import { ROLLBACK_ANNOTATION } from '../../../src/resources/apps/legacy-workloads.ts';
 import { compareInt64, parseInt64 } from '../../../src/resources/common/int64.ts';
 import type { Deployment, PodTemplateSpec, ReplicaSet } from '../../common/kinds.ts';
 import { canonicalJson, sameStatus } from '../../common/writes.ts';
@@ -18,7 +19,7 @@ const OWN: readonly string[] = [
   REVISION_HISTORY,
   DESIRED,
   MAX,
-  'deprecated.deployment.rollback.to',
+  ROLLBACK_ANNOTATION,
 ];
 
 /** Maximum length of a ReplicaSet's revision history, in characters. */
@@ -80,6 +81,16 @@ export function currentAnnotations(
   while (history.length > 1 && history.join(',').length > HISTORY_LENGTH_MAX) history.shift();
   annotations[REVISION_HISTORY] = history.join(',');
   return annotations;
+}
+
+/** The Deployment's annotations after a rollback: its own, and those that `target` inherited. */
+export function restoredAnnotations(deployment: Deployment, target: ReplicaSet): Annotations {
+  const entriesOf = ({ metadata }: Deployment | ReplicaSet) =>
+    Object.entries(metadata.annotations ?? {});
+  return Object.fromEntries([
+    ...entriesOf(deployment).filter(([key]) => OWN.includes(key)),
+    ...entriesOf(target).filter(([key]) => !OWN.includes(key)),
+  ]);
 }
 
 function countOf(replicaSet: ReplicaSet, annotation: string): number | undefined {

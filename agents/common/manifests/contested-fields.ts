@@ -1,11 +1,12 @@
 /** Fields of manifests that would start an endless fight with one of the cluster's controllers. Pure. */
 
+import { ROLLBACK_ANNOTATION } from '../../../src/resources/apps/legacy-workloads.ts';
 import { isKubectlManifest } from '../../../src/resources/common/kubectl-managers.ts';
 import type { KubeObject } from '../../../src/resources/types.ts';
 import type { ManifestObject } from './documents.ts';
 
 type Workload = Pick<KubeObject, 'metadata'> & {
-  readonly spec?: { replicas?: number; ttlSecondsAfterFinished?: number };
+  readonly spec?: { replicas?: number; ttlSecondsAfterFinished?: number; rollbackTo?: unknown };
 };
 type Entry = {
   readonly manager?: string;
@@ -13,6 +14,8 @@ type Entry = {
   readonly operation?: string;
   readonly fieldsV1?: { readonly 'f:spec'?: object };
 };
+
+const DEPLOYMENT_VERSION = /^(apps|extensions)\//;
 
 /** Finds the contested fields in one set of manifest objects. */
 export class ContestedFields {
@@ -34,6 +37,8 @@ export class ContestedFields {
     const { spec } = body as Workload;
     if (spec?.replicas && wasScaled(live as Workload | undefined) && this.#isAutoscaled(object))
       delete spec.replicas;
+    if (object.kind === 'Deployment' && DEPLOYMENT_VERSION.test(object.apiVersion))
+      return dropRollback(body as Workload);
     const isJob = object.apiVersion === 'batch/v1' && object.kind === 'Job';
     if (!isJob || typeof spec?.ttlSecondsAfterFinished !== 'number') return [];
     delete spec.ttlSecondsAfterFinished;
@@ -44,6 +49,15 @@ export class ContestedFields {
     this.#autoscaled ??= scaleTargets(this.#objects);
     return this.#autoscaled.has(titleOf(object));
   }
+}
+
+/** The Deployment controller removes a request for a rollback when it has answered it. */
+function dropRollback({ metadata, spec }: Workload): string[] {
+  const { annotations } = metadata;
+  if (!spec?.rollbackTo && annotations?.[ROLLBACK_ANNOTATION] === undefined) return [];
+  delete spec?.rollbackTo;
+  delete annotations?.[ROLLBACK_ANNOTATION];
+  return ['rollbackTo is left out, since each repair would roll back again; change the template'];
 }
 
 /** Names the workloads that autoscalers among the objects scale, and that are not among them. */

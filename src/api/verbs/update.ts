@@ -327,11 +327,17 @@ function keepStatusObject(kind: ResourceKind, object: WithStatus, old: WithStatu
   object.status = blank.status;
 }
 
-/** Increments the generation on changes outside of metadata and status. */
+/**
+ * Increments the generation on changes outside of metadata and status, and for some kinds on
+ * changes of annotations.
+ */
 function carryGeneration(kind: ResourceKind, object: KubeObject, old: KubeObject): void {
   // The kind has updated the generation itself.
   if (!kind.countsGeneration || object.metadata.generation !== old.metadata.generation) return;
-  const changed = !sameMeaning(wantedPart(object), wantedPart(old));
+  const changed =
+    !sameMeaning(wantedPart(object), wantedPart(old)) ||
+    (kind.countsAnnotations === true &&
+      !sameMeaning(object.metadata.annotations ?? {}, old.metadata.annotations ?? {}));
   if (changed) object.metadata.generation = nextCount(old.metadata.generation ?? 0);
 }
 

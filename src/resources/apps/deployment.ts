@@ -70,6 +70,8 @@ export const deploymentKind = declareKind<Deployment>({
     legacyVersion<Deployment>('Deployment', 'apps', 'v1beta2', { since: 'v1.9' }),
   ],
   ...specAndStatus<Deployment>(() => ({})),
+  // The controller copies annotations to the current ReplicaSet, and one requests a rollback.
+  countsAnnotations: true,
   statusKeeps: ['labels'],
   scale: replicaScale<Deployment>(({ spec }) => formatLabelSelector(spec.selector)),
   defaults: (deployment) => {

@@ -9,7 +9,7 @@ import type { KubeObject, ServedVersion } from '../types.ts';
 /**
  * The annotation in which upstream keeps `spec.rollbackTo.revision` for versions without the field.
  */
-const ROLLBACK_ANNOTATION = 'deprecated.deployment.rollback.to';
+export const ROLLBACK_ANNOTATION = 'deprecated.deployment.rollback.to';
 
 type Workload = KubeObject & {
   spec: { selector?: LabelSelector | undefined; template?: PodTemplateSpec | undefined };

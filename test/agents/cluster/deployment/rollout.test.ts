@@ -114,6 +114,106 @@ t.test('deployment: a rolling update keeps its limits and can be undone', async 
   t.ok(messages.includes(`Scaled up replica set ${name} from 0 to 4`), 'told as an event');
 });
 
+const ROLLBACK = 'deprecated.deployment.rollback.to';
+const CAUSE = 'kubernetes.io/change-cause';
+
+function annotate(annotations: Record<string, string>) {
+  return ({ metadata }: Deployment) => {
+    metadata.annotations = { ...metadata.annotations, ...annotations };
+  };
+}
+
+/** Rolls out the images web:1 to web:3 as the revisions 1 to 3. */
+async function withThreeRevisions(t: Test, spec: object = {}) {
+  const { cluster } = await start(t);
+  await cluster.client.create('Deployment', deployment('web', { replicas: 1, spec }));
+  for (const revision of [1, 2, 3]) {
+    await change(cluster, (web) => {
+      setImage(`web:${revision}`)(web);
+      annotate({ [CAUSE]: `step ${revision}`, [`example.com/of-${revision}`]: 'yes' })(web);
+    });
+    await cluster.until('rolled out', () => isRolledOut(cluster));
+  }
+  const web = () => cluster.list('Deployment')[0];
+  return {
+    cluster,
+    web,
+    /** Resolves with the image that runs after the request, and the request's event. */
+    async ask(edit: (deployment: Deployment) => void) {
+      const events = () => cluster.list('Event').filter(({ reason }) => reason?.includes('Rollb'));
+      const before = new Set(events().map(({ metadata }) => metadata.name));
+      const event = () => events().find(({ metadata }) => !before.has(metadata.name));
+      await change(cluster, edit);
+      await cluster.until('answered', () => event() !== undefined && isRolledOut(cluster));
+      const running = Object.entries(sizes(cluster)).filter(([, size]) => size > 0);
+      return [running.map(([image]) => image).join(), event()?.type, event()?.reason];
+    },
+  };
+}
+
+t.test('deployment: rollbackTo restores the template and annotations of a revision', async (t) => {
+  const { ask, web } = await withThreeRevisions(t);
+  const done = ['Normal', 'DeploymentRollback'];
+  t.strictSame(await ask(annotate({ [ROLLBACK]: '1' })), ['web:1', ...done]);
+  t.strictSame(web()?.metadata.annotations, {
+    'deployment.kubernetes.io/revision': '4',
+    [CAUSE]: 'step 1',
+    'example.com/of-1': 'yes',
+  });
+  t.strictSame(web()?.spec.template.metadata?.labels, { app: 'web' }, 'without the hash');
+  t.strictSame(await ask(annotate({ [ROLLBACK]: '0' })), ['web:3', ...done], 'the one before');
+  const [same, missing] = ['TemplateUnchanged', 'RevisionNotFound'].map((reason) => [
+    'web:3',
+    'Warning',
+    `DeploymentRollback${reason}`,
+  ]);
+  t.strictSame(await ask(annotate({ [ROLLBACK]: '5' })), same);
+  t.strictSame(await ask(annotate({ [ROLLBACK]: '9' })), missing);
+  t.notOk(web()?.metadata.annotations?.[ROLLBACK], 'the request is removed');
+});
+
+t.test('deployment: a template that comes with rollbackTo counts, but never runs', async (t) => {
+  const { cluster, ask } = await withThreeRevisions(t, { strategy: { type: 'Recreate' } });
+  const answer = await ask((web) => {
+    setImage('web:4')(web);
+    annotate({ [ROLLBACK]: '0' })(web);
+  });
+  t.strictSame(answer, ['web:3', 'Normal', 'DeploymentRollback']);
+  const fourth = cluster.list('ReplicaSet').find((one) => JSON.stringify(one).includes('web:4'));
+  t.match(fourth, { metadata: { generation: 1 }, spec: { replicas: 0 } });
+});
+
+t.test('deployment: rollbackTo waits while paused, and must be a number', async (t) => {
+  const { cluster, ask, web } = await withThreeRevisions(t);
+  const pause = (paused: boolean) => (web: Deployment) => {
+    web.spec.paused = paused;
+  };
+  for (const edit of [
+    annotate({ [ROLLBACK]: 'one' }),
+    pause(true),
+    annotate({ [ROLLBACK]: '1' }),
+  ]) {
+    await change(cluster, edit);
+    await cluster.until('observed', () => isRolledOut(cluster));
+    t.match(web(), { spec: { template: { spec: { containers: [{ image: 'web:3' }] } } } });
+    t.ok(web()?.metadata.annotations?.[ROLLBACK]);
+  }
+  t.match(await ask(pause(false)), ['web:1']);
+});
+
+t.test('deployment: a rollbackTo that an earlier release ignored is removed', async (t) => {
+  const { cluster, web } = await withThreeRevisions(t);
+  // A write of the status stores the annotation without a new generation, as 0.5.0 did.
+  const stored = structuredClone(await cluster.client.get('Deployment', KEY));
+  annotate({ [ROLLBACK]: '1' })(stored);
+  await cluster.client.updateStatus('Deployment', stored);
+  const isTold = () =>
+    cluster.list('Event').some((one) => one.reason === 'DeploymentRollbackExpired');
+  await cluster.until('told', () => isTold() && isRolledOut(cluster));
+  t.strictSame(sizes(cluster), { 'web:1': 0, 'web:2': 0, 'web:3': 1 });
+  t.notOk(web()?.metadata.annotations?.[ROLLBACK]);
+});
+
 t.test('deployment: Recreate waits for the end of all old pods', async (t) => {
   const { cluster, nodes } = await start(t);
   nodes.stopMs = 500;

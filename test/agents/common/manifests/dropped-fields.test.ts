@@ -137,3 +137,17 @@ t.test('dropped fields: the defaults of a rolling update yield to another strate
     t.strictSame(spec[field], { type });
   }
 });
+
+t.test('dropped fields: rollbackTo is left out, or each repair would roll back', async (t) => {
+  const { cluster, apply } = await setUp(t);
+  const annotations = { 'deprecated.deployment.rollback.to': '0' };
+  for (const manifest of [
+    { ...workload('Deployment', { rollbackTo: { revision: 0 } }), apiVersion: 'apps/v1beta1' },
+    { ...workload('Deployment', {}), metadata: { ...metadata, annotations } },
+  ]) {
+    t.strictSame(await apply(manifest), []);
+    const [stored] = cluster.list('Deployment', 'default');
+    t.ok(stored);
+    t.notMatch(JSON.stringify(stored), 'rollback');
+  }
+});
