@@ -106,6 +106,8 @@ t.test('fields: a warning names what has no effect beside other fields', async (
     /^spec.mountOptions: nodes cannot apply noatime to/,
   ]);
   t.same(await ofVolume({ local }, { annotations: { [PROVISIONED_BY]: LOCAL_PROVISIONER } }), []);
+  const device = { path: '/dev/sdb1', fsType: 'xfs' };
+  t.same(await ofVolume({ local: device, mountOptions: ['noatime'] }), []);
   t.same(await ofVolume({ hostPath: { path: '/a' }, mountOptions: ['ro'] }), []);
   t.same(await ofVolume({ nfs: { server: 'a', path: '/a' }, mountOptions: ['noatime'] }), []);
 });

@@ -116,10 +116,10 @@ async function prepareLocal(
 ): Promise<string | undefined> {
   const found = await stat(path).catch(ifMissing(undefined));
   if (found === undefined) return `path "${path}" does not exist`;
-  if (!found.isDirectory()) {
-    return `path "${path}" is not a directory; this node mounts directories only`;
-  }
-  if (group !== undefined) await setVolumeOwnership(path, { ...group, readOnly: false, signal });
+  if (!found.isDirectory()) return `path "${path}" is not a directory or a block device`;
+  if (group === undefined) return undefined;
+  // The administrator's path may be a symlink, which the walk would not follow.
+  await setVolumeOwnership(await realpath(path), { ...group, readOnly: false, signal });
   return undefined;
 }
 

@@ -1,7 +1,8 @@
 /**
  * Finishes the expansion of `local` PersistentVolumes that an administrator or another provisioner
  * made. Whoever enlarged the storage raises the volume's capacity, and the node that has the volume
- * mounted raises the claim's. As upstream, a directory and a raw block device need no other work.
+ * mounted raises the claim's. As upstream, the node first grows the file system on a device that
+ * it has mounted. A directory and a raw block device need no other work.
  */
 
 import { isConflict } from '../../../../src/client/errors.ts';
@@ -23,7 +24,12 @@ export type ExpansionHost = ResizeDeps & {
 };
 
 type Deps = ExpansionHost & { readonly files: UserFiles; readonly log: Logger };
-type Use = { readonly pod: Pod; readonly readOnly: boolean };
+type Use = {
+  readonly pod: Pod;
+  readonly readOnly: boolean;
+  /** Where the volume's device is mounted for the pod. Undefined for a directory or a raw device. */
+  readonly devicePoint: string | undefined;
+};
 
 const BACKOFF = { initialMs: 500, maxMs: 120_000 };
 const DONE: ReconcileResult = { kind: 'done' };
@@ -104,9 +110,12 @@ export class LocalExpansion {
     }
     try {
       await progress.start();
-      const work = { kind: 'local-volume', path: local.path } as const;
-      const problem = volumeMode === 'Block' ? undefined : await files.work(work, signal);
-      if (problem !== undefined) throw new Error(problem);
+      if (use.devicePoint !== undefined) {
+        await (await import('./local-devices.ts')).growDevice(use.devicePoint);
+      } else if (volumeMode !== 'Block') {
+        const problem = await files.work({ kind: 'local-volume', path: local.path }, signal);
+        if (problem !== undefined) throw new Error(problem);
+      }
       await progress.finish(storage);
       return DONE;
     } catch (error) {

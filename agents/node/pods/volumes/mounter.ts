@@ -6,7 +6,12 @@ import { release } from 'node:os';
 import { join } from 'node:path';
 import { SkeinError } from '../../../../src/lib/errors.ts';
 import { runCommand } from '../../../../src/lib/linux/command.ts';
-import { listedPath, pointsWithin, readMounts } from '../../../../src/lib/linux/mounts.ts';
+import {
+  listedPath,
+  type Mount,
+  pointsWithin,
+  readMounts,
+} from '../../../../src/lib/linux/mounts.ts';
 import { packageName } from '../../../../src/lib/linux/packages.ts';
 import { exists, ifMissing } from '../../../../src/lib/missing-files.ts';
 import { labelFiles, relabelVolume } from './relabel.ts';
@@ -58,7 +63,7 @@ export const systemMounter: Mounter = {
   relabelVolume,
 
   async mountTmpfs(path, { sizeBytes, mode }) {
-    if (await isMounted(path)) return;
+    if (await mountAt(path)) return;
     const options = [
       `mode=${mode.toString(8)}`,
       ...(sizeBytes ? [`size=${sizeBytes}`] : []),
@@ -75,7 +80,7 @@ export const systemMounter: Mounter = {
   },
 
   async mountHugePages(path, { pageBytes, sizeBytes, mode }) {
-    if (await isMounted(path)) return;
+    if (await mountAt(path)) return;
     const size = sizeBytes ? [`size=${sizeBytes}`] : [];
     const options = [`mode=${mode.toString(8)}`, `pagesize=${pageBytes}`, ...size];
     const args = ['-t', 'hugetlbfs', '-o', options.join(','), 'hugetlbfs', path];
@@ -90,7 +95,7 @@ export const systemMounter: Mounter = {
   },
 
   async mountNfs(path, { server, path: exported, readOnly, options }, signal) {
-    if (await isMounted(path)) return;
+    if (await mountAt(path)) return;
     const helpers = await Promise.all(NFS_HELPERS.map((helper) => exists(helper)));
     if (!helpers.includes(true)) {
       const text = `mount.nfs is not installed on this node (package ${packageName('nfs-common')})`;
@@ -118,9 +123,10 @@ function knowsNoswap(kernel: string): boolean {
   return major > 6 || (major === 6 && minor >= 4);
 }
 
-async function isMounted(path: string): Promise<boolean> {
+/** What is mounted at `path`, according to the mount table. */
+export async function mountAt(path: string): Promise<Mount | undefined> {
   const listed = await listedPath(path);
-  return (await readMounts()).some(({ point }) => point === listed);
+  return (await readMounts()).find(({ point }) => point === listed);
 }
 
 /**

@@ -1,10 +1,13 @@
-/** Volumes that outlive their pod: hostPath, local directories and NFS shares, inline or behind a claim. */
+/** Volumes that outlive their pod: hostPath, local and NFS, inline or behind a claim. */
 
-import { mkdir, readlink, symlink, unlink } from 'node:fs/promises';
+import { mkdir } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { messageOf } from '../../../../src/lib/errors.ts';
-import { ifMissing } from '../../../../src/lib/missing-files.ts';
-import { mountOptionsOf, VOLUME_SETTINGS } from '../../../../src/resources/core/volumes/storage.ts';
+import {
+  mountOptionsOf,
+  nodeOfLocalVolume,
+  VOLUME_SETTINGS,
+} from '../../../../src/resources/core/volumes/storage.ts';
 import { REPLICATED_DRIVER } from '../../../../src/resources/storage/replicated/replicated-volume.ts';
 import type { PersistentVolume, Pod, Volume } from '../../../common/kinds.ts';
 import { matchesNodeSelector } from '../../../common/node-selectors.ts';
@@ -13,8 +16,9 @@ import type { ClaimSource } from '../ports.ts';
 import { claimedVolume, claimNameOf, isReadWriteOncePod, usedVolumes } from './claims.ts';
 import type { CsiVolumes } from './csi/csi-volumes.ts';
 import type { FileWork, FsGroup, UserFiles } from './file-work.ts';
+import type { Holders } from './holders.ts';
 import type { LocalExpansion } from './local-expansion.ts';
-import { type Mounter, namesIn, removeMountPoints } from './mounter.ts';
+import { type Mounter, removeMountPoints } from './mounter.ts';
 import { mountedAt, notProcessed, type Outcome, setUpFailed } from './outcome.ts';
 import type { ReplicatedVolumes } from './replicated.ts';
 
@@ -30,13 +34,22 @@ export type PersistentDeps = {
 
 type Spec = NonNullable<PersistentVolume['spec']>;
 type Nfs = NonNullable<Volume['nfs']>;
+type ClaimedUse = {
+  readonly pod: Pod;
+  readonly volume: Volume;
+  readonly persistent: PersistentVolume;
+  readonly readOnly: boolean;
+};
+
+/** The subdirectories for the mounts of shares and of devices. */
+const MOUNT_KINDS = ['nfs', 'devices'] as const;
 
 /** Adds a supplemental GID to pods that use the volume. */
 const GID_ANNOTATION = 'pv.beta.kubernetes.io/gid';
 
 /**
- * Security options that a hostPath or local volume cannot honour, and so rejects. Performance
- * options are ignored.
+ * Security options that cannot be applied to a directory of the node, and so are rejected.
+ * Performance options are ignored.
  */
 const SECURITY_OPTIONS: readonly string[] = ['noexec', 'nosuid', 'nodev', 'nosymfollow'];
 
@@ -46,7 +59,7 @@ export class PersistentVolumes {
   /** The uids of the pods that use each PersistentVolume on this node. */
   readonly #users = new Map<string, Set<string>>();
 
-  /** @param root a dedicated directory for NFS mounts: <root>/<pod uid>/<volume>. */
+  /** @param root has the mounts of shares and devices: <root>/{nfs,devices}/<pod uid>/<volume>. */
   constructor(deps: PersistentDeps, root: string) {
     this.#deps = deps;
     this.#root = root;
@@ -81,8 +94,11 @@ export class PersistentVolumes {
     const users = this.#users.get(name) ?? new Set();
     this.#users.set(name, users.add(pod.metadata.uid ?? ''));
     try {
-      const path = await this.#mount(pod, volume.name, { persistent, readOnly, signal });
-      this.#deps.localExpansion?.add(persistent, { pod, readOnly: this.#isOnlyRead(pod, volume) });
+      const use = { pod, volume, persistent, readOnly };
+      const devicePoint = await this.#mountIfDevice(use, signal);
+      const path = devicePoint ?? (await this.#mount(use, signal));
+      const isOnlyRead = this.#isOnlyRead(pod, volume);
+      this.#deps.localExpansion?.add(persistent, { pod, readOnly: isOnlyRead, devicePoint });
       return mountedAt(path, {
         readOnly,
         ...group,
@@ -101,15 +117,17 @@ export class PersistentVolumes {
     return mountedAt(path, { readOnly: nfs.readOnly === true });
   }
 
-  /** Unmounts the shares of a pod. Idempotent. */
+  /** Unmounts the shares and devices of a pod. Idempotent. */
   async release(podUid: string): Promise<void> {
     for (const name of this.#users.keys()) this.#forget(name, podUid);
     this.#deps.replicated?.release(podUid);
     this.#deps.localExpansion?.release(podUid);
     await this.#deps.holders.release(podUid);
-    const pod = join(this.#root, podUid);
-    await this.#deps.mounter.unmountBelow(pod);
-    await removeMountPoints(pod, 1);
+    for (const kind of MOUNT_KINDS) {
+      const pod = join(this.#root, kind, podUid);
+      await this.#deps.mounter.unmountBelow(pod);
+      await removeMountPoints(pod, 1);
+    }
   }
 
   /**
@@ -187,17 +205,29 @@ export class PersistentVolumes {
     if (users?.size === 0) this.#users.delete(name);
   }
 
+  /**
+   * Mounts the file system of a `local` volume whose path is a block device, and returns the mount
+   * point. Undefined for every other volume.
+   */
+  async #mountIfDevice(use: ClaimedUse, signal: AbortSignal): Promise<string | undefined> {
+    const { pod, volume, persistent } = use;
+    const { local, volumeMode } = persistent.spec;
+    // The volumes that Skein provisions are always directories.
+    if (!local || volumeMode === 'Block' || nodeOfLocalVolume(persistent)) return undefined;
+    const { path: device, fsType } = local;
+    const check = { kind: 'host-path', path: device, type: 'BlockDevice' } as const;
+    if ((await this.#deps.files.work(check, signal)) !== undefined) return undefined;
+    const { mountDevice } = await import('./local-devices.ts');
+    const point = await this.#makeMountPoint('devices', pod, volume.name);
+    const mountOptions = mountOptionsOf(persistent);
+    const readOnly = this.#isOnlyRead(pod, volume);
+    await mountDevice({ device, fsType, mountOptions, readOnly }, point, signal);
+    return this.#prepareDirectory(point, use, signal);
+  }
+
   /** Returns the host path; rejects with the kubelet's error message. */
-  async #mount(
-    pod: Pod,
-    name: string,
-    how: {
-      readonly persistent: PersistentVolume;
-      readonly readOnly: boolean;
-      readonly signal: AbortSignal;
-    },
-  ): Promise<string> {
-    const { persistent, readOnly, signal } = how;
+  async #mount(use: ClaimedUse, signal: AbortSignal): Promise<string> {
+    const { pod, volume, persistent } = use;
     const spec: Spec = persistent.spec ?? {};
     const { hostPath, local, nfs, mountOptions = [] } = spec;
     const unsupported = mountOptionsOf(persistent).filter((option) =>
@@ -214,11 +244,8 @@ export class PersistentVolumes {
     if (local && spec.volumeMode === 'Block') {
       return this.#checkPath({ kind: 'host-path', path: local.path, type: 'BlockDevice' }, signal);
     }
-    if (local) {
-      const group = readOnly ? undefined : this.#groupFor(pod, persistent);
-      return this.#checkPath({ kind: 'local-volume', path: local.path, group }, signal);
-    }
-    if (nfs) return this.#mountNfs(pod, name, { nfs, options: mountOptions, signal });
+    if (local) return this.#prepareDirectory(local.path, use, signal);
+    if (nfs) return this.#mountNfs(pod, volume.name, { nfs, options: mountOptions, signal });
     const kind = Object.keys(spec).find((key) => !VOLUME_SETTINGS.has(key)) ?? 'unknown';
     throw new Error(`persistent volumes of type ${kind} are not supported by this node`);
   }
@@ -229,9 +256,12 @@ export class PersistentVolumes {
     return work.path;
   }
 
-  /** Only the first pod on the node applies its fsGroup to a local volume. */
-  #groupFor(pod: Pod, { metadata }: PersistentVolume): FsGroup | undefined {
-    return this.#isUsedByOthers(metadata.name, pod) ? undefined : fsGroupOf(pod);
+  /** Checks the directory of a local volume. Only the first pod on the node applies its fsGroup. */
+  #prepareDirectory(path: string, use: ClaimedUse, signal: AbortSignal): Promise<string> {
+    const { pod, persistent, readOnly } = use;
+    const keepsGroup = readOnly || this.#isUsedByOthers(persistent.metadata.name, pod);
+    const group = keepsGroup ? undefined : fsGroupOf(pod);
+    return this.#checkPath({ kind: 'local-volume', path, group }, signal);
   }
 
   async #mountNfs(
@@ -240,15 +270,24 @@ export class PersistentVolumes {
     how: { readonly nfs: Nfs; readonly options: readonly string[]; readonly signal: AbortSignal },
   ): Promise<string> {
     const { nfs, options, signal } = how;
-    const path = join(this.#root, pod.metadata.uid ?? '', name);
+    const path = await this.#makeMountPoint('nfs', pod, name);
+    const { server, path: exported, readOnly = false } = nfs;
+    const share = { server, path: exported, readOnly, options };
+    await this.#deps.mounter.mountNfs(path, share, signal);
+    return path;
+  }
+
+  async #makeMountPoint(
+    kind: (typeof MOUNT_KINDS)[number],
+    pod: Pod,
+    name: string,
+  ): Promise<string> {
+    const path = join(this.#root, kind, pod.metadata.uid ?? '', name);
     await mkdir(dirname(path), { recursive: true, mode: 0o755 });
     // Not recursive: that would stat an existing mount, which hangs if its server is down.
     await mkdir(path, { mode: 0o755 }).catch((error: NodeJS.ErrnoException) => {
       if (error.code !== 'EEXIST') throw error;
     });
-    const { server, path: exported, readOnly = false } = nfs;
-    const share = { server, path: exported, readOnly, options };
-    await this.#deps.mounter.mountNfs(path, share, signal);
     return path;
   }
 }
@@ -257,49 +296,4 @@ function fsGroupOf({ spec }: Pod): FsGroup | undefined {
   const { fsGroup: gid, fsGroupChangePolicy } = spec.securityContext ?? {};
   if (gid === undefined) return undefined;
   return { gid, policy: fsGroupChangePolicy === 'OnRootMismatch' ? 'OnRootMismatch' : 'Always' };
-}
-
-export class Holders {
-  readonly #root: string;
-
-  /**
-   * @param root a dedicated directory, with one symlink per volume that points to the pod's uid.
-   */
-  constructor(root: string) {
-    this.#root = root;
-  }
-
-  /** Takes the lock; false if another pod holds it. */
-  async take(volume: string, podUid: string): Promise<boolean> {
-    await mkdir(this.#root, { recursive: true });
-    const path = join(this.#root, volume);
-    try {
-      // symlink(2) is atomic and exclusive.
-      await symlink(podUid, path);
-      return true;
-    } catch (error) {
-      if ((error as NodeJS.ErrnoException).code !== 'EEXIST') throw error;
-      return (await holderAt(path)) === podUid;
-    }
-  }
-
-  /** Releases all locks of the pod. Idempotent. */
-  async release(podUid: string): Promise<void> {
-    for (const name of await namesIn(this.#root)) {
-      const path = join(this.#root, name);
-      if ((await holderAt(path)) === podUid) await unlink(path);
-    }
-  }
-
-  /** The uids of pods that hold a lock. */
-  async uids(): Promise<readonly string[]> {
-    const names = await namesIn(this.#root);
-    const uids = await Promise.all(names.map((name) => holderAt(join(this.#root, name))));
-    return uids.filter((uid) => uid !== undefined);
-  }
-}
-
-/** Undefined if the lock was just released. */
-function holderAt(path: string): Promise<string | undefined> {
-  return readlink(path).catch(ifMissing(undefined));
 }

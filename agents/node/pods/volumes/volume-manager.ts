@@ -24,6 +24,7 @@ import type { CsiHost } from './csi/types.ts';
 import { MODE_IN_MEMORY, setUpEmptyDir } from './empty-dir.ts';
 import { UserFiles } from './file-work.ts';
 import { setUpGitRepo } from './git-repo.ts';
+import { Holders } from './holders.ts';
 import { KubeletView } from './kubelet-view/kubelet-view.ts';
 import { placeOf, type ViewEntry } from './kubelet-view/layout.ts';
 import { type ExpansionHost, LocalExpansion } from './local-expansion.ts';
@@ -32,7 +33,7 @@ import { nestedMountPoints } from './nested-mounts.ts';
 import { type MountedVolume, mountedAt, type Outcome, setUpFailed } from './outcome.ts';
 import { SETGID, setVolumeOwnership } from './ownership.ts';
 import { hasPayload, isImmutable, payloadOf } from './payload.ts';
-import { Holders, PersistentVolumes } from './persistent.ts';
+import { PersistentVolumes } from './persistent.ts';
 import { type ReplicatedHost, ReplicatedVolumes } from './replicated.ts';
 import { makeInside } from './safe-path.ts';
 import { SubPaths, type SubPathUse } from './sub-paths.ts';
@@ -95,7 +96,7 @@ export class VolumeManager {
       deps.expansion && new LocalExpansion({ ...deps.expansion, log, files: this.#files });
     const drivers = { csi: this.csi, replicated: this.#replicated, localExpansion };
     const persistent = { ...deps, ...drivers, files: this.#files, holders: this.#holders };
-    this.#persistent = new PersistentVolumes(persistent, join(root, 'mounts', 'nfs'));
+    this.#persistent = new PersistentVolumes(persistent, join(root, 'mounts'));
   }
 
   /** Prepares the directories; secrets and tokens live on a tmpfs, never on disk. */

@@ -22,8 +22,6 @@ const DEPRECATED_SOURCES: Readonly<Record<string, string>> = {
   rbd: 'rbd: deprecated in v1.28, non-functional in v1.31+',
 };
 
-const NO_DEVICES =
-  'has no effect, since nodes neither format nor mount a device; mount it on the node, and give that directory as path';
 /** The mount options that are valid for a volume that is a directory on the node. */
 const OPTIONS_OF_PATHS: readonly string[] = ['', 'bind', 'defaults', 'ro', 'rw'];
 
@@ -52,17 +50,18 @@ export function sourceWarnings(source: object, field: string): string[] {
 
 /**
  * Warns about `fsType` and `mountOptions` of a `local` or `hostPath` volume, which nodes cannot
- * apply to an existing directory.
+ * apply to an existing directory. Only the node knows whether a `local` path outside /dev is a link
+ * to a block device, so the warning about such a path is worded for both cases.
  */
 export function nodePathWarnings(volume: PersistentVolume): string[] {
   const { local, hostPath, volumeMode } = volume.spec;
-  if (!(local ?? hostPath) || volumeMode === 'Block') return [];
+  if (!(local ?? hostPath) || volumeMode === 'Block' || local?.path.startsWith('/dev/')) return [];
   // No warning for a volume of the local provisioner, which uses `fsType` to record the file system
   // that it has created.
   const asksForFormat = local?.fsType && nodeOfLocalVolume(volume) === undefined;
   const options = mountOptionsOf(volume).filter((option) => !OPTIONS_OF_PATHS.includes(option));
   return [
-    ...(asksForFormat ? [`spec.local.fsType: ${NO_DEVICES}`] : []),
+    ...(asksForFormat ? ['spec.local.fsType: has no effect if path is a directory'] : []),
     ...(options.length > 0
       ? [
           `spec.mountOptions: nodes cannot apply ${options.join(', ')} to a directory; mount its disk with them on the node`,

@@ -1,12 +1,15 @@
 /** A node finishes the expansion of local PersistentVolumes that Skein did not provision. */
 
-import { mkdir, rmdir } from 'node:fs/promises';
+import { mkdir, rmdir, statfs } from 'node:fs/promises';
 import t, { type Test } from 'tap';
 import type { PersistentVolume } from '../../../../../agents/common/kinds.ts';
+import { systemMounter } from '../../../../../agents/node/pods/volumes/mounter.ts';
+import { readMounts } from '../../../../../src/lib/linux/mounts.ts';
 import { until as untilWithin } from '../../../../support/dockerd.ts';
 import { claim, referenceTo, volume } from '../../../cluster/persistent-volumes/objects.ts';
 import { isReady, NODE } from '../support/cluster.ts';
-import { directory } from '../support/volumes.ts';
+import { loopDevice } from '../support/loop-device.ts';
+import { directory, memoryMounter } from '../support/volumes.ts';
 import { sleeper, world } from '../support/world.ts';
 
 const CLAIM = { namespace: 'default', name: 'data' };
@@ -17,16 +20,17 @@ const FINISHED = { phase: 'Bound', capacity: { storage: '2Gi' } };
 const until = (what: string, holds: () => unknown) =>
   untilWithin(what, 20_000, async () => Boolean(await holds()));
 
-/** A node with the bound claim `data` of 1Gi, whose volume is the directory `path`. */
-async function bound(t: Test) {
-  const { node } = await world(t);
+/** A node with the bound claim `data` of 1Gi, whose volume is `local` or a new directory. */
+async function bound(t: Test, local?: { readonly path: string; readonly fsType: string }) {
+  const mounter = { ...memoryMounter, unmountBelow: systemMounter.unmountBelow };
+  const { node } = await world(t, { mounter });
   const { client } = node;
   const path = await directory();
   const created = await client.create('PersistentVolumeClaim', claim('data', { volumeName: 'pv' }));
   const term = { key: 'kubernetes.io/hostname', operator: 'In', values: [NODE] };
   const spec: Partial<PersistentVolume['spec']> = {
     hostPath: undefined,
-    local: { path },
+    local: local ?? { path },
     claimRef: referenceTo('data', created.metadata.uid),
     nodeAffinity: { required: { nodeSelectorTerms: [{ matchExpressions: [term] }] } },
   };
@@ -102,4 +106,21 @@ t.test('local expansion: it waits for a pod that may write, and says so', async 
   await run('writer');
   await told('NodeExpandVolume succeeded');
   t.same(status(), FINISHED);
+});
+
+t.test('local expansion: the file system on a device grows while it is mounted', async (t) => {
+  const { device, resize } = await loopDevice(t, 320);
+  const { node, run, enlarge, told, status } = await bound(t, { path: device, fsType: 'xfs' });
+  await run('a');
+  const mounted = async () => (await readMounts()).find(({ source }) => source === device);
+  const point = (await mounted())?.point ?? '';
+  const sizeMib = () => statfs(point).then(({ blocks, bsize }) => (blocks * bsize) / 2 ** 20);
+  const before = await sizeMib();
+  await resize(640);
+  await enlarge();
+  await told('NodeExpandVolume succeeded');
+  t.same(status(), FINISHED);
+  t.equal((await sizeMib()) - before, 320);
+  await node.client.delete('Pod', { namespace: 'default', name: 'a' }, { gracePeriodSeconds: 0 });
+  await until('the device is unmounted', async () => (await mounted()) === undefined);
 });
