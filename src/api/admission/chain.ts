@@ -15,6 +15,7 @@ import {
   podCertificateSigning,
   trustBundleAttest,
 } from './certificates.ts';
+import { claimStatusAccess } from './claim-status-access.ts';
 import {
   customResourceLifecycle,
   definitionGeneration,
@@ -119,6 +120,7 @@ const ALWAYS: readonly AdmissionPlugin[] = [
   foreignSettings,
   granting,
   deviceAdminAccess,
+  claimStatusAccess,
   podCertificateSigning,
 ];
 

@@ -42,6 +42,8 @@ export type AdmissionRequest = VerbRequest & {
   readonly object: KubeObject;
   /** The stored object, for an update. */
   readonly old?: KubeObject;
+  /** For a write of the status: it is a patch or an apply, whose verb is `patch`. Default: false. */
+  readonly isPatch?: boolean;
   /** The propagation policy of a delete, if the client has set one. */
   readonly propagation?: string | undefined;
   /** Conditions that must still hold when the write is applied; if not, admission runs again. */

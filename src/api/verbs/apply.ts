@@ -54,7 +54,7 @@ export async function applyObject(
     const applied = await runYielding(applyTo(old, application), verbs.clock);
     // Charts often give a namespace to objects of cluster-scoped kinds.
     agreeOnNamespace(target, applied.object);
-    return applied;
+    return { ...applied, isPatch: true };
   });
   for (let race = 0; race < RACES_MAX; race++) {
     const changed = await changeOrAbsent(request, planner);

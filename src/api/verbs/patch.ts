@@ -44,7 +44,7 @@ export async function patchObject(
     requireName(name, object);
     agreeOnNamespace(target, object);
     requireSameUid(target, object, old);
-    return { object };
+    return { object, isPatch: true };
   });
   return answerOf(target, await changeObject(request, planner));
 }

@@ -82,6 +82,8 @@ export type Wanted = {
    * Webhooks and policies were already called, in the form of the original request. Default: false.
    */
   readonly webhooksCalled?: boolean;
+  /** The object is the result of a patch or an apply. Default: false. */
+  readonly isPatch?: boolean;
 };
 
 /**
@@ -103,8 +105,8 @@ export function plannerFor(
       const manager = managerOf(context, target, 'Update');
       await runYielding(trackChange(manager, target, { old, object }, now), verbs.clock);
     };
-    const { object, webhooksCalled = false } = state;
-    const step = { object, old, now, track, webhooksCalled };
+    const { object, webhooksCalled = false, isPatch = false } = state;
+    const step = { object, old, now, track, webhooksCalled, isPatch };
     switch (target.subresource) {
       case undefined:
         return planMain(request, step);
@@ -155,6 +157,7 @@ type Step = {
   readonly now: string;
   readonly track: (object: KubeObject) => Promise<void>;
   readonly webhooksCalled: boolean;
+  readonly isPatch: boolean;
 };
 
 async function planMain(
@@ -206,7 +209,7 @@ async function mutateUpdate(update: AdmissionRequest, old: KubeObject): Promise<
 
 async function planStatus(
   request: VerbRequest,
-  { object: given, old, now, track }: Step,
+  { object: given, old, now, track, isPatch }: Step,
 ): Promise<Plan> {
   const { context, target } = request;
   const { kind } = target;
@@ -217,7 +220,7 @@ async function planStatus(
   await track(object);
   await validateStatusChange(request, { object, old });
   return {
-    ...(await planAfterValidation({ ...admission, object })),
+    ...(await planAfterValidation({ ...admission, object, isPatch })),
     removes: isRemovable(kind, object),
   };
 }
