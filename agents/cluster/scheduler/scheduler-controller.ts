@@ -264,9 +264,22 @@ class Scheduler implements PodObserver {
       this.#onEvent({ kind: 'devices-changed', helps }),
     );
     const devices = await this.#claims.plan(info.pod, possibleNodes(info, this.#viewFor(info)));
-    if (this.#isPending(info)) this.#place(info, devices);
+    if (!this.#isPending(info)) return;
+    if (typeof devices === 'string') this.#awaitClaim(info, devices);
+    else this.#place(info, devices);
     // A refused pod may be due again.
     this.#wake?.();
+  }
+
+  /**
+   * As upstream, a pod that waits for a ResourceClaim is not marked as unschedulable: no further
+   * node would help it, and whoever makes its claim may be about to update its status.
+   */
+  #awaitClaim(info: PodInfo, why: string): void {
+    if (this.#snapshot.isPlaced(info.uid)) return;
+    this.#snapshot.release(info.uid);
+    this.#queue.wait(info.uid, this.#context.clock.monotonicMs());
+    this.#context.events.event(subject(info.pod), 'Warning', 'FailedScheduling', why);
   }
 
   #place(info: PodInfo, devices: DevicePlans | undefined): void {

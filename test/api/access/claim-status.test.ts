@@ -109,6 +109,8 @@ t.test('claim status: allocation and consumers need binding in the whole cluster
     );
   }
   t.equal(await change(user, [{ allocation }, { allocation, reservedFor: [] }]), 'ok');
+  const respelled = { allocation, reservedFor: [{ ...CONSUMER, apiGroup: '' }] };
+  t.equal(await change(user, [RESERVE[1], respelled]), 'ok');
   await allow(user, 'binding', { verbs: ['update'] });
   for (const step of [ALLOCATE, RESERVE, DEALLOCATE]) t.equal(await change(user, step), 'ok');
   t.match(await change(user, REPORT), /^422\nstatus.devices: /);

@@ -79,8 +79,11 @@ export class ClaimBinder {
     }
   }
 
-  /** Plans the pod's claims on `nodes`. No other plan may be made or bound until this resolves. */
-  async plan(pod: Pod, nodes: readonly Node[]): Promise<DevicePlans> {
+  /**
+   * Plans the pod's claims on `nodes`, or returns why it must wait for a claim. No other plan may be
+   * made or bound until this resolves.
+   */
+  async plan(pod: Pod, nodes: readonly Node[]): Promise<DevicePlans | string> {
     const { client, clock, signal } = this.#context;
     for (const kind of [
       'ResourceClaim',

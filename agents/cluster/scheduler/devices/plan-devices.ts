@@ -4,7 +4,6 @@ import {
   alternativesOf,
   appliesTo,
   CONSUMERS_MAX,
-  claimNameOf,
   type DeviceReference,
   deviceId,
   isReservedForPod,
@@ -20,16 +19,15 @@ import type {
   ResourceClaim,
 } from '../../../common/kinds.ts';
 import { matchesNodeSelector } from '../../../common/node-selectors.ts';
-import { isControlledBy } from '../../../common/owners.ts';
 import { barringTaint, tolerationsOf } from '../../common/device-taints.ts';
 import { Matcher } from './matcher.ts';
+import { type ClaimView, resourceClaimsOf } from './pod-claims.ts';
 import { devicesOf, type SliceView } from './pools.ts';
 import { type Choice, type Demand, searchDevices } from './search.ts';
 
 /** The cluster's devices, including assumed allocations. */
-export interface DeviceView extends SliceView {
+export interface DeviceView extends SliceView, ClaimView {
   readonly nowMs: number;
-  claim(namespace: string, name: string): ResourceClaim | undefined;
   deviceClass(name: string): DeviceClass | undefined;
   isTaken(id: string): boolean;
   /** All taints of an allocated device. */
@@ -57,14 +55,18 @@ const REASONS = {
   elsewhere: 'resourceclaim not available on the node',
 };
 
-/** Plans for each of `nodes`; it may be interrupted at each `yield`. */
+/**
+ * Plans for each of `nodes`, or returns why the pod must wait for a claim. It may be interrupted at
+ * each `yield`.
+ */
 export function* planDevices(
   pod: Pod,
   nodes: readonly Node[],
   view: DeviceView,
-): Generator<void, DevicePlans> {
-  const claims = claimsOf(pod, view);
-  if (typeof claims === 'string') return refused(claims);
+): Generator<void, DevicePlans | string> {
+  const claims = resourceClaimsOf(pod, view);
+  if (typeof claims === 'string') return claims;
+  if (claims.some((claim) => hasNoRoomFor(claim, pod))) return refused('resourceclaim in use');
   const isOwn = ({ status }: ResourceClaim) =>
     (status?.reservedFor ?? []).every(({ uid }) => uid === pod.metadata.uid);
   for (const claim of claims) {
@@ -119,26 +121,9 @@ function taintRefusal(claim: ResourceClaim, view: DeviceView): string | undefine
   return undefined;
 }
 
-/** The pod's claims, each once, or why it cannot use them. */
-function claimsOf(pod: Pod, view: DeviceView): readonly ResourceClaim[] | string {
-  const { namespace = '' } = pod.metadata;
-  const key = `${namespace}/${pod.metadata.name}`;
-  const claims = new Map<string, ResourceClaim>();
-  for (const entry of pod.spec.resourceClaims ?? []) {
-    const name = claimNameOf(pod, entry);
-    if (name === null) continue;
-    if (name === undefined) return `pod "${key}": ResourceClaim not created yet`;
-    const claim = view.claim(namespace, name);
-    if (claim === undefined) return `could not find ResourceClaim "${namespace}/${name}"`;
-    if (claim.metadata.deletionTimestamp) return `resourceclaim "${name}" is being deleted`;
-    if (entry.resourceClaimName === undefined && !isControlledBy(claim, pod)) {
-      return `ResourceClaim ${namespace}/${name} was not created for pod ${key} (pod is not owner)`;
-    }
-    const isFull = (claim.status?.reservedFor?.length ?? 0) >= CONSUMERS_MAX;
-    if (isFull && !isReservedForPod(claim, pod)) return 'resourceclaim in use';
-    claims.set(name, claim);
-  }
-  return [...claims.values()];
+function hasNoRoomFor(claim: ResourceClaim, pod: Pod): boolean {
+  const isFull = (claim.status?.reservedFor?.length ?? 0) >= CONSUMERS_MAX;
+  return isFull && !isReservedForPod(claim, pod);
 }
 
 /** The alternatives of all requests, or why no node can satisfy them. */

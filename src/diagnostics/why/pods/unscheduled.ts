@@ -1,10 +1,12 @@
 /** Explains a pod that has no node. */
 
+import { resourceClaimsOf } from '../../../../agents/cluster/scheduler/devices/pod-claims.ts';
 import { type PodInfo, podInfo } from '../../../../agents/cluster/scheduler/requests.ts';
 import { claimsFor } from '../../../../agents/cluster/scheduler/storage.ts';
 import type { Evidence } from '../../../contracts/diagnostics.ts';
 import { endsStep, type Steps } from '../../../lib/event-loop/time-budget.ts';
 import { findCondition } from '../../../resources/common/conditions.ts';
+import { claimNamesOf } from '../../../resources/common/device-claims.ts';
 import { claimsOf } from '../../../resources/common/protection.ts';
 import { LACKS_ROOM } from '../cluster/bound-claim.ts';
 import { isOfCopies } from '../cluster/copies.ts';
@@ -41,7 +43,8 @@ export function* explainUnscheduled(of: PodCase): Steps<Finding> {
     const cause = `${title} waits for pods of lower priority to leave node ${nominated}`;
     return fine('Preempting', cause);
   }
-  const found = (yield* explainClaims(of)) ?? (yield* explainVerdicts(of));
+  const found =
+    explainResourceClaims(of) ?? (yield* explainClaims(of)) ?? (yield* explainVerdicts(of));
   // If nothing was found, all filters pass: the pod needs devices, or the cluster has just changed.
   const cause = `${title} cannot be scheduled: ${scheduled.message?.split(' preemption:')[0]}`;
   return found ?? { severity: 'error', reason: 'Unschedulable', cause };
@@ -70,13 +73,26 @@ function* explainUndecided(of: PodCase): Steps<Finding> {
     };
   }
   // The scheduler binds a pod only after its volumes have been provisioned.
-  const root = yield* explainClaimFailure(of);
+  const root = explainResourceClaims(of) ?? (yield* explainClaimFailure(of));
   if (root) return root;
   const cause = `${title} waits for the scheduler, which runs on the leader`;
   const remedies = isLate
     ? [{ text: 'See whether there is a leader', command: 'skein status' }]
     : [];
   return { severity: isLate ? 'warning' : 'ok', reason: 'AwaitingScheduler', cause, remedies };
+}
+
+/** The finding of a pod that waits for a ResourceClaim. The scheduler gives it no condition. */
+function explainResourceClaims({ world, pod, title }: PodCase): Finding | undefined {
+  const kind = 'ResourceClaim';
+  const mayRead = (name: string) => world.mayRead(refTo(kind, pod.metadata.namespace, name));
+  if (!claimNamesOf(pod).every(mayRead)) return undefined;
+  const why = resourceClaimsOf(pod, {
+    claim: (namespace, name) => world.client.informer(kind).get({ namespace, name }),
+  });
+  if (typeof why !== 'string') return undefined;
+  const cause = `${title} cannot be scheduled: ${why}`;
+  return { severity: isNew(world, pod) ? 'ok' : 'error', reason: 'Unschedulable', cause };
 }
 
 /** The finding of a pod with a claim that no node can use. */

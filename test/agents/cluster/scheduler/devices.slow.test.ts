@@ -41,6 +41,14 @@ async function start(t: Test, given: Omit<DeviceCase, 'name'>) {
       cluster.until(`${name}: ${why}`, () =>
         why.test(podOf(name)?.status?.conditions?.[0]?.message ?? ''),
       ),
+    waiting: (name: string, why: RegExp) =>
+      cluster.until(`${name}: ${why}`, () =>
+        cluster
+          .list('Event')
+          .some(
+            ({ involvedObject, message = '' }) => involvedObject.name === name && why.test(message),
+          ),
+      ),
   };
 }
 
@@ -58,14 +66,14 @@ function replacing(client: Client, replace: (real: Client) => Partial<Client>): 
 }
 
 t.test('claims: a template gives each pod a claim, which ends with the pod', async (t) => {
-  const { cluster, client, claims, running, refused } = await start(t, {
+  const { cluster, client, claims, running, refused, waiting } = await start(t, {
     slices: [devices(0)],
     claims: [],
   });
   await cluster.lead(...CONTROLLERS);
   const spec = { resourceClaims: [{ name: 'gpu', resourceClaimTemplateName: 'one' }] };
   await client.create('Pod', pod('first', spec));
-  await refused('first', /ResourceClaim not created yet/);
+  await waiting('first', /ResourceClaim not created yet/);
   await cluster.until('the event', () =>
     cluster.list('Event').some(({ message }) => message?.includes('template "one" not found')),
   );
@@ -100,7 +108,7 @@ t.test('claims: a template gives each pod a claim, which ends with the pod', asy
 t.test(
   'claims: a shared claim is deallocated after its last pod, and deleted no earlier',
   async (t) => {
-    const { cluster, client, claims, allocated, running, refused } = await start(t, {
+    const { cluster, client, claims, allocated, running, waiting } = await start(t, {
       slices: [devices(0, 0)],
       claims: [ONE],
     });
@@ -122,11 +130,31 @@ t.test(
     await running('again');
     await client.delete('ResourceClaim', { namespace, name: 'gpu-0' });
     await client.create('Pod', podWith('late', ['gpu-0']));
-    await refused('late', /is being deleted/);
+    await waiting('late', /is being deleted/);
     await client.delete('Pod', { namespace, name: 'again' });
-    await refused('late', /could not find ResourceClaim/);
+    await waiting('late', /could not find ResourceClaim/);
   },
 );
+
+t.test('claims: a pod that waits for a claim is not changed', async (t) => {
+  const { cluster, client, running, waiting } = await start(t, {
+    slices: [devices(0)],
+    claims: [],
+  });
+  await cluster.lead(...CONTROLLERS);
+  const resourceClaims = [{ name: 'gpu', resourceClaimTemplateName: 'absent' }];
+  const created = await client.create('Pod', pod('templated', { resourceClaims }));
+  const early = await client.create('Pod', podWith('early', ['gpu-0']));
+  await waiting('templated', /not created yet/);
+  await waiting('early', /could not find ResourceClaim/);
+  t.strictSame(await client.get('Pod', early.metadata), early);
+  // An entry without a claim's name says that the pod needs no claim.
+  const status = { ...created.status, resourceClaimStatuses: [{ name: 'gpu' }] };
+  await client.updateStatus('Pod', { ...created, status });
+  await running('templated');
+  await cluster.apply(objectsOf({ name: 'gpu', slices: [devices(0)], claims: [ONE] }).slice(-1));
+  await running('early');
+});
 
 t.test("allocation: an old leader's late write gives no device twice", async (t) => {
   const { cluster, client, allocated, running } = await start(t, {

@@ -201,6 +201,18 @@ testSituations([
     cause: /asks for the scheduler volcano, which has not looked at it/,
   },
   {
+    name: 'a pod names a ResourceClaim that does not exist',
+    setUp(scene) {
+      scene.laterMs = 60_000;
+      const resourceClaims = [{ name: 'gpu', resourceClaimName: 'large' }];
+      return solo(scene, podSpec({}, { resourceClaims }));
+    },
+    subject: SOLO,
+    reason: 'Unschedulable',
+    cause: /cannot be scheduled: could not find ResourceClaim "default\/large"/,
+    mend: removeSolo,
+  },
+  {
     name: 'a pod is preempted',
     nodes: ['a'],
     async setUp(scene) {
