@@ -1,11 +1,13 @@
 /** Proxies one authorized request to a backend: body up and response down, with backpressure. */
 
 import type { IncomingMessage, OutgoingHttpHeaders } from 'node:http';
-import { pipeline } from 'node:stream/promises';
+import { addAbortSignal } from 'node:stream';
+import type { Clock } from '../../lib/clock.ts';
 import { TOKEN_SUBPROTOCOL } from '../auth/authenticator.ts';
 import { unknownPath } from '../http/errors.ts';
 import { type Exchange, observerOf } from '../http/exchange.ts';
 import { allowPauses } from '../http/paused-readers.ts';
+import { relayBody } from '../http/relay.ts';
 import { joinUpgraded, requestHeaders, responseHeaders } from '../proxy/transport.ts';
 import { failure } from '../status.ts';
 import type { Backend } from './backend.ts';
@@ -21,6 +23,7 @@ export async function forward(
   backend: Pick<Backend, 'open'> & Partial<Pick<Backend, 'requireAvailable'>>,
   exchange: Exchange,
   isLongRunning: boolean,
+  clock: Clock,
 ): Promise<void> {
   const { request, response, user, signal, upgrade } = exchange;
   if (AMBIGUOUS_PATH.test(exchange.path)) throw unknownPath();
@@ -50,11 +53,7 @@ export async function forward(
     response.flushHeaders();
     observerOf(response)?.onBegun(statusCode);
   }
-  // A failure destroys both streams, by which the client recognizes an incomplete body.
-  await pipeline(answer, response, { signal }).catch(() => undefined);
-  // Discard the rest of the upload: some clients do not read an early response until they have
-  // finished sending.
-  body?.unpipe().resume();
+  await relayBody(exchange, addAbortSignal(signal, answer), clock);
 }
 
 function forwardedHeaders({ request, response, path, upgrade }: Exchange): OutgoingHttpHeaders {

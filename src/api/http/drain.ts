@@ -1,6 +1,7 @@
 /** Backpressure towards slow clients, with a deadline. */
 
 import type { EventEmitter } from 'node:events';
+import { Http2ServerResponse } from 'node:http2';
 import { abortError } from '../../lib/async.ts';
 import type { Clock } from '../../lib/clock.ts';
 import { SkeinError } from '../../lib/errors.ts';
@@ -14,6 +15,12 @@ export type DrainOptions = {
   /** Ends the wait early, with its reason. */
   readonly signal?: AbortSignal;
 };
+
+/** True if `stream` is destroyed. Node's compatibility class for HTTP/2 has no `destroyed`. */
+export function isDestroyed(stream: EventEmitter): boolean {
+  const own = stream instanceof Http2ServerResponse ? stream.stream : stream;
+  return 'destroyed' in own && own.destroyed === true;
+}
 
 /**
  * Resolves when `stream` can take more; rejects with deadline-exceeded if it does not drain in
@@ -44,6 +51,7 @@ export function drained(
     stream.once('drain', onDrain);
     stream.once('close', onClose);
     if (signal?.aborted) onAbort();
+    else if (isDestroyed(stream)) onClose();
     else signal?.addEventListener('abort', onAbort, { once: true });
   });
 }

@@ -43,11 +43,12 @@ const SESSION_MEMORY_MAX = 256;
  */
 const ABANDONED_BYTES_MAX = (SESSION_MEMORY_MAX * 1e6) / 2;
 /**
- * Node refuses requests beyond the limits of streams and memory with ENHANCE_YOUR_CALM, and Go's
- * clients keep using such a connection. With this value, Node ends it at the fourth refusal in a
- * row.
+ * Node refuses requests beyond the limits of streams and memory with ENHANCE_YOUR_CALM, and ends
+ * the connection after more than this many refusals in a row. It counts a cancelled stream until it
+ * has handled all frames that arrived with the cancellation. So a client within the limit can
+ * have this many refused, if it replaces all of its streams at once.
  */
-const REJECTED_STREAMS_MAX = 2;
+const REJECTED_STREAMS_MAX = STREAMS_MAX;
 
 /** The connections of one server. */
 export class Http2Connections {
@@ -76,17 +77,21 @@ export class Http2Connections {
     session.on('stream', (stream, headers, _flags, rawHeaders) => {
       streams++;
       stream.once('close', () => {
-        streams--;
+        // The timer may have expired during a quiet stream, and a reset does not restart it.
+        if (--streams === 0) session.setTimeout(idleMs);
         if (stream.aborted || stream.rstCode) abandonedBytes += stream.writableLength;
         if (abandonedBytes > ABANDONED_BYTES_MAX) session.close();
       });
       destroyWhenClosed(stream);
       const request = new Request(stream, headers, rawHeaders, socket);
       const response = new Http2ServerResponse(stream);
+      // For HEAD, Node emits the response's 'close' only after `end`, even if the client has gone.
+      if (request.method === 'HEAD') stream.once('close', () => response.end());
       if (headers.expect === '100-continue') response.writeContinue();
       onRequest(request as unknown as IncomingMessage, response as unknown as ServerResponse);
     });
-    session.setTimeout(idleMs, () => {
+    session.setTimeout(idleMs);
+    session.on('timeout', () => {
       if (streams === 0) session.close();
     });
     session.once('connect', () => session.setLocalWindowSize(SESSION_WINDOW_BYTES));

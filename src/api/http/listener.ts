@@ -17,6 +17,7 @@ import type { Logger } from '../../lib/logger.ts';
 import { http } from '../../lib/node-http.ts';
 import type { Exchange } from './exchange.ts';
 import { Http2Connections } from './http2.ts';
+import { endPause, UNACKNOWLEDGED_MS } from './paused-readers.ts';
 
 export type ListenerOptions = {
   /** Default all addresses. */
@@ -101,11 +102,6 @@ const CONNECTIONS_CHECK_MS = 5_000;
  */
 const KEEP_ALIVE_MS = 180_000;
 const TCP_KEEP_ALIVE_MS = 15_000;
-/**
- * Timeout for a client that does not acknowledge data; keep-alive detects a dead idle one in the
- * same time.
- */
-const UNACKNOWLEDGED_MS = 25_000;
 const UPGRADES = /^(websocket|spdy\/3\.1)$/i;
 const GRACE_MS = 2_000;
 /** Time for a client to read a refusal. */
@@ -124,14 +120,19 @@ export function createListener(
   /** The responses of HTTP/1.1 in progress, by a running number. */
   const responses = new InFlightMap<number, ServerResponse>();
   let [lastId, lastShedId] = [0, 0];
-  const answer = (request: IncomingMessage, response: ServerResponse) =>
-    handler.handle(request, response).catch((error) => {
+  const answer = async (request: IncomingMessage, response: ServerResponse) => {
+    try {
+      await handler.handle(request, response);
+    } catch (error) {
       logger.error({ error }, 'a request was dropped');
       response.destroy();
-    });
+    }
+    discardUpload(request);
+  };
   server.on('request', async (request, response) => {
     const id = ++lastId;
     const { socket } = request;
+    endPause(socket);
     responses.set(id, response);
     await answer(request, response);
     responses.delete(id);
@@ -256,6 +257,15 @@ async function listen(
   const address = { host: bound.address, port: bound.port };
   logger.info(address, 'API server listens');
   return address;
+}
+
+/**
+ * Discards the rest of a body that a proxied server has not taken. Some clients read no response
+ * until they have finished sending, and an HTTP/2 stream with unread data is never released. Node
+ * itself disposes of a body that nothing has started to read.
+ */
+function discardUpload(request: IncomingMessage): void {
+  if (request.readableFlowing !== null && !request.readableEnded) request.unpipe().resume();
 }
 
 /**

@@ -7,7 +7,7 @@ import { type Clock, systemClock } from '../../lib/clock.ts';
 import { parseJson } from '../../lib/exact-json.ts';
 import { encodeProtobuf } from '../protobuf/envelope.ts';
 import type { StatusObject } from '../types.ts';
-import { drained } from './drain.ts';
+import { drained, isDestroyed } from './drain.ts';
 import { observerOf } from './exchange.ts';
 import { acceptsGzip, compress, GZIP_BYTES_MIN } from './gzip.ts';
 import { PROTOBUF, prefersProtobuf, type Representation } from './negotiate.ts';
@@ -113,9 +113,7 @@ function write(
  * reading is disconnected, because its body would otherwise stay in memory and in the list budget.
  */
 export function writePieces(response: Writable, pieces: Iterator<Buffer>, clock: Clock): void {
-  // A response that has already closed emits no further event, so `drained` would hold the pieces
-  // until its deadline. Node's compatibility class for HTTP/2 has no `destroyed` of its own.
-  if ((response instanceof Http2ServerResponse ? response.stream : response).destroyed) return;
+  if (isDestroyed(response)) return;
   response.cork();
   for (let next = pieces.next(); !next.done; next = pieces.next()) {
     if (response.write(next.value)) continue;

@@ -3,15 +3,17 @@
  * API. It uses the same pipe as a port-forward, so a client needs no route to the pod network.
  */
 
-import type { ClientRequest, IncomingMessage } from 'node:http';
-import { addAbortSignal, type Duplex, pipeline } from 'node:stream';
+import type { IncomingMessage } from 'node:http';
+import { addAbortSignal, type Duplex } from 'node:stream';
 import { connect as tlsConnect } from 'node:tls';
+import type { Clock } from '../../lib/clock.ts';
 import { http } from '../../lib/node-http.ts';
 import { unknownPath } from '../http/errors.ts';
 import type { Exchange } from '../http/exchange.ts';
 import { observerOf } from '../http/exchange.ts';
 import type { ResourcePath } from '../http/path.ts';
 import { allowPauses } from '../http/paused-readers.ts';
+import { relayBody } from '../http/relay.ts';
 import { warningValues } from '../http/respond.ts';
 import { type NodePagesComponents, serveNodePage } from '../kubelet/pages/node-pages.ts';
 import { admitStream, type PodComponents, streamsOf } from '../streams/pod-target.ts';
@@ -72,7 +74,7 @@ export class ProxyEndpoints {
     const { signal } = exchange;
     const connection = await connectToPod(this.#components, target, signal);
     try {
-      await forward(exchange, path, connection);
+      await forward(exchange, path, connection, this.#components.clock);
     } finally {
       connection.destroy();
     }
@@ -135,7 +137,12 @@ function redirectsToRoot({ request, response, link = '' }: Exchange, path: Resou
 }
 
 /** One request over one connection; resolves when the whole response has been forwarded. */
-function forward(exchange: Exchange, path: ResourcePath, connection: Duplex): Promise<void> {
+function forward(
+  exchange: Exchange,
+  path: ResourcePath,
+  connection: Duplex,
+  clock: Clock,
+): Promise<void> {
   const { request, signal, upgrade, link = '' } = exchange;
   const [where = '', ...query] = (request.url ?? '').split('?');
   const rest = path.rest ?? '';
@@ -160,10 +167,14 @@ function forward(exchange: Exchange, path: ResourcePath, connection: Duplex): Pr
       outgoing.off('error', onError);
       failWithRequest(answer, outgoing);
       // A container may send an invalid response, such as a status code below 200.
-      sendAnswer(exchange, answer, base).then(resolve, (error) => reject(unreachable(error)));
+      sendAnswer(exchange, answer, base, clock).then(resolve, (error) =>
+        reject(unreachable(error)),
+      );
     });
     if (upgrade === undefined) {
-      sendBody(request, outgoing);
+      // Unlike `pipeline`, this leaves the client's stream open for the response if the upload
+      // fails. If the client goes away, the signal aborts the outgoing request.
+      request.pipe(outgoing);
       return;
     }
     outgoing.on('upgrade', (answer, socket, head) => {
@@ -173,18 +184,11 @@ function forward(exchange: Exchange, path: ResourcePath, connection: Duplex): Pr
   });
 }
 
-/**
- * If the client goes away, the exchange's signal aborts the outgoing request, which reports its own
- * errors.
- */
-function sendBody(request: IncomingMessage, outgoing: ClientRequest): void {
-  pipeline(request, outgoing, () => undefined);
-}
-
 async function sendAnswer(
   exchange: Exchange,
   answer: IncomingMessage,
   base: string,
+  clock: Clock,
 ): Promise<void> {
   const { request, response, signal } = exchange;
   const { statusCode = 0 } = answer;
@@ -207,8 +211,5 @@ async function sendAnswer(
   // A client that follows an event stream must learn at once that it has started.
   response.flushHeaders();
   observerOf(response)?.onBegun(statusCode);
-  await new Promise<void>((resolve) => {
-    // A broken response also closes the connection to the client: pipeline destroys both streams.
-    pipeline(page ?? answer, response, () => resolve());
-  });
+  await relayBody(exchange, page ?? answer, clock);
 }

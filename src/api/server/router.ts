@@ -116,7 +116,7 @@ export class Router {
       const backend = this.#backendOfDocument(exchange);
       if (backend !== undefined) {
         pass.leave();
-        return await forward(backend, exchange, false);
+        return await forward(backend, exchange, false, this.#components.clock);
       }
       if (path.kind === 'other') return await this.#other(exchange, path.path);
       if (labels.verb !== 'get') throw wrongMethod();
@@ -150,7 +150,8 @@ export class Router {
     const attributes = { user: exchange.user, ...resourceAttributes(path, verb, exchange.query) };
     (await this.#components.flows.enterResource(exchange, attributes, undefined)).leave();
     await this.#authorize(attributes, exchange);
-    return forward(backend, exchange, verb === 'watch' || isLongRunning(attributes));
+    const isLong = verb === 'watch' || isLongRunning(attributes);
+    return forward(backend, exchange, isLong, this.#components.clock);
   }
 
   /** The aggregated API server whose resource list or OpenAPI v3 document is requested, if any. */

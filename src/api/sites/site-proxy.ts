@@ -62,7 +62,7 @@ export async function proxyToSite(
   };
   signal.addEventListener('abort', end);
   try {
-    await forward({ open }, exchange, true);
+    await forward({ open }, exchange, true, components.clock);
   } finally {
     signal.removeEventListener('abort', end);
     end();

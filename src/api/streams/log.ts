@@ -8,11 +8,11 @@ import type { Clock } from '../../lib/clock.ts';
 import { hasCode, messageOf } from '../../lib/errors.ts';
 import type { Pod } from '../../resources/generated/kinds.ts';
 import type { FieldError } from '../../resources/types.ts';
-import { drained } from '../http/drain.ts';
 import type { Exchange } from '../http/exchange.ts';
 import { observerOf } from '../http/exchange.ts';
-import { allowPauses, READER_PATIENCE_MS } from '../http/paused-readers.ts';
+import { allowPauses } from '../http/paused-readers.ts';
 import type { Query } from '../http/query.ts';
+import { relayBody } from '../http/relay.ts';
 import { badRequest, invalid } from '../status.ts';
 import { whenAborted } from './lifetime.ts';
 import { containerOf, type PodComponents, streamsOf } from './pod-target.ts';
@@ -61,17 +61,7 @@ export async function serveLog(
   response.writeHead(200, ['Content-Type', 'text/plain', 'Cache-Control', 'no-cache, private']);
   response.flushHeaders();
   observerOf(response)?.onBegun(200);
-  try {
-    for await (const chunk of output) {
-      if (!response.write(chunk))
-        await drained(response, components.clock, { deadlineMs: READER_PATIENCE_MS });
-    }
-    signal.throwIfAborted();
-    response.end();
-  } catch (error) {
-    // The client recognizes an incomplete log by the reset, which over HTTP/2 needs an error.
-    response.destroy(new Error(messageOf(error)));
-  }
+  await relayBody(exchange, output, components.clock);
 }
 
 /** The negotiated subprotocol, '' if the client names none. Throws 400. */

@@ -3,12 +3,19 @@
 import { subscribe, unsubscribe } from 'node:diagnostics_channel';
 import { once } from 'node:events';
 import type { ServerResponse } from 'node:http';
-import { type ClientHttp2Session, connect, constants, type ServerHttp2Stream } from 'node:http2';
+import {
+  type ClientHttp2Session,
+  connect,
+  constants,
+  type Http2ServerResponse,
+  type ServerHttp2Stream,
+} from 'node:http2';
 import { type AddressInfo, createServer } from 'node:net';
 import type { TLSSocket } from 'node:tls';
 import t, { type Test } from 'tap';
 import { Http2Connections } from '../../../src/api/http/http2.ts';
 import { PROTOBUF } from '../../../src/api/http/negotiate.ts';
+import { until } from '../../support/until.ts';
 import { startServer } from './harness.ts';
 import { http2Client } from './http2-client.ts';
 
@@ -22,10 +29,11 @@ const LARGE_BODIES = 20;
 async function connectTo(
   t: Test,
   respond: (response: ServerResponse) => void,
+  idleMs = 600_000,
 ): Promise<ClientHttp2Session> {
   const connections = new Http2Connections({
     headBytesMax: 1024,
-    idleMs: 600_000,
+    idleMs,
     onRequest: (request, response) => (request.url === '/' ? response.end() : respond(response)),
   });
   const listener = createServer({ noDelay: true }, (socket) =>
@@ -106,11 +114,47 @@ t.test('http2: a connection that refuses every request ends', async (t) => {
   const unread = session.request({ ':path': '/unread' }).on('error', () => undefined);
   await once(unread, 'response');
   const codes: (number | undefined)[] = [];
-  while (!session.closed && !session.destroyed && codes.length < 10) {
+  while (!session.closed && !session.destroyed && codes.length < REQUESTS) {
     const stream = session.request({ ':path': '/' }).on('error', () => undefined);
     await new Promise((resolve) => stream.resume().once('close', resolve));
     codes.push(stream.rstCode);
   }
   t.equal(codes[0], constants.NGHTTP2_ENHANCE_YOUR_CALM);
-  t.equal(codes.length, 4);
+  t.ok(session.closed || session.destroyed);
+});
+
+t.test('http2: a client at the limit keeps its connection when it replaces streams', async (t) => {
+  const session = await connectTo(t, (response) => void response.writeHead(200));
+  await once(session, 'remoteSettings');
+  const open = () => session.request({ ':path': '/quiet' }).on('error', () => undefined);
+  const streams = Array.from({ length: session.remoteSettings.maxConcurrentStreams ?? 0 }, open);
+  await Promise.all(streams.map((stream) => once(stream, 'response')));
+  const [kept, ...cancelled] = streams;
+  // These wait in the client, which sends them in one write with the cancellations.
+  const replacements = cancelled.map(open);
+  for (const stream of cancelled) stream.close(constants.NGHTTP2_CANCEL);
+  await Promise.all(
+    replacements.map(
+      (stream) => new Promise((resolve) => stream.once('response', resolve).once('close', resolve)),
+    ),
+  );
+  t.same([session.destroyed, kept?.closed], [false, false]);
+});
+
+t.test('http2: a connection that was in use at its first timeout closes when idle', async (t) => {
+  const idleMs = 200;
+  const timedOut = Promise.withResolvers<void>();
+  const session = await connectTo(
+    t,
+    (response) => {
+      const { stream } = response as unknown as Http2ServerResponse;
+      stream.session?.once('timeout', timedOut.resolve);
+      response.writeHead(200);
+    },
+    idleMs,
+  );
+  const quiet = session.request({ ':path': '/quiet' });
+  await timedOut.promise;
+  quiet.close(constants.NGHTTP2_CANCEL);
+  await t.resolves(until(() => session.destroyed));
 });
