@@ -138,8 +138,20 @@ export class PathWriter {
 
   #createOnly(gvk: GroupVersionKind, names: readonly string[]): JsonSchema {
     const object = this.#collector.addSentKind(gvk);
+    // Unless version 3 has a PATCH operation for a kind, `kubectl create -f` lists the cluster's
+    // CustomResourceDefinitions, which most users may not. Subresources cannot be sent that way.
+    const patch = {
+      responses: {
+        405: {
+          description: `A ${gvk.kind} can only be created.`,
+          content: content(JSON_TYPES, this.#collector.ref(STATUS)),
+        },
+      },
+      'x-kubernetes-group-version-kind': gvk,
+    };
     return {
       post: this.#operation('post', gvk, WRITE_PARAMETERS, object, object),
+      ...(this.#dialect === 'v3' && !names.includes('name') ? { patch } : {}),
       parameters: this.#inPath(names),
     };
   }

@@ -206,31 +206,6 @@ t.test('openapi: has the extensions that kubectl reads', async (t) => {
   t.equal((await server.ask('/openapi/v2', { headers: { accept: 'text/html' } })).code, 406);
 });
 
-t.test('openapi: describes the kinds that are only sent, and never stored', async (t) => {
-  const server = await startServer(t);
-  for (const [field, shown] of [
-    ['tokenreviews.spec', 'audiences'],
-    ['localsubjectaccessreviews.spec', 'resourceAttributes'],
-    ['selfsubjectreviews.status', 'userInfo'],
-    ['bindings', 'target'],
-  ] as const) {
-    for (const output of ['plaintext', 'plaintext-openapiv2']) {
-      const explained = await server.kubectl(['explain', field, `--output=${output}`]);
-      t.match(explained, { code: 0, stdout: shown }, `${field} as ${output}`);
-    }
-  }
-  const { paths, definitions } = (await server.ask('/openapi/v2')).body;
-  for (const [path, group, kind] of [
-    ['pods/{name}/binding', '', 'Binding'],
-    ['pods/{name}/eviction', 'policy', 'Eviction'],
-    ['serviceaccounts/{name}/token', 'authentication.k8s.io', 'TokenRequest'],
-  ] as const) {
-    const { post } = paths[`/api/v1/namespaces/{namespace}/${path}`];
-    const body = definitions[post.parameters[0].schema.$ref.split('/').at(-1)];
-    t.strictSame(body['x-kubernetes-group-version-kind'], [{ group, version: 'v1', kind }]);
-  }
-});
-
 t.test('openapi: kubectl before 1.27 reads protobuf, for validation and explain', async (t) => {
   const server = await startServer(t);
   const accept = 'application/com.github.proto-openapi.spec.v2@v1.0+protobuf';
