@@ -8,7 +8,8 @@ import { statusParts } from '../../resources/common/declare-kind.ts';
 import { checkStructure } from '../../resources/common/decode.ts';
 import { mergeTypeOf } from '../../resources/common/merge-types.ts';
 import type { MergeType } from '../../resources/schema-types.ts';
-import type { KubeObject, ResourceKind } from '../../resources/types.ts';
+import type { KubeObject } from '../../resources/types.ts';
+import type { Expected } from '../objects/body.ts';
 import { requireFewListed } from '../objects/bulk.ts';
 import { apiVersionOf } from '../objects/encode.ts';
 import { badRequest } from '../status.ts';
@@ -48,15 +49,31 @@ export function readConfiguration(target: Target, { body, isManifest }: Configur
   if (faults.length === 0 && kind.custom === undefined && !isManifest) {
     faults.push(...deeperFaults(target, body));
   }
-  if (faults.length > 0) {
-    const object = `${metadata['namespace'] ?? ''}/${metadata['name'] ?? ''}`;
-    const what = `${object}; ${typeText(apiVersion, name)}`;
-    const list = faults.length === 1 ? faults[0] : `errors:\n  ${faults.join('\n  ')}`;
-    throw badRequest(`failed to create typed patch object (${what}): ${list}`);
-  }
-  if (writesStatus(target)) return statusPart(kind, body, metadata) as KubeObject;
+  refuseFaults(faults, metadata, typeText(apiVersion, name));
+  if (writesStatus(target)) return statusPart(target, body, metadata) as KubeObject;
   const { status: _status, ...wanted } = body;
   return { ...(kind.hasStatus ? wanted : body), metadata } as KubeObject;
+}
+
+/** Throws 400 if the body of an apply to a subresource has a field that its own type lacks. */
+export function requireDeclaredFields(form: Expected, body: unknown): void {
+  if (!isRecord(body)) return;
+  const faults = checkStructure(body, form.schema, { onUnknown: 'keep' })
+    .filter(({ kind }) => kind === 'unknown')
+    .map(({ path }) => `.${path}: field not declared in schema`);
+  const metadata = isRecord(body['metadata']) ? body['metadata'] : {};
+  refuseFaults(faults, metadata, typeText(apiVersionOf(form), form.kind));
+}
+
+function refuseFaults(
+  faults: readonly string[],
+  metadata: Record<string, unknown>,
+  type: string,
+): void {
+  if (faults.length === 0) return;
+  const object = `${metadata['namespace'] ?? ''}/${metadata['name'] ?? ''}`;
+  const list = faults.length === 1 ? faults[0] : `errors:\n  ${faults.join('\n  ')}`;
+  throw badRequest(`failed to create typed patch object (${object}; ${type}): ${list}`);
 }
 
 /** A CertificateSigningRequest's `approval` writes the conditions of its status. */
@@ -65,7 +82,7 @@ const writesStatus = ({ subresource }: Target): boolean =>
 
 /** The status, and the metadata that identifies the object. */
 function statusPart(
-  kind: ResourceKind,
+  { kind, subresource }: Target,
   body: Record<string, unknown>,
   metadata: Record<string, unknown>,
 ): object {
@@ -73,7 +90,11 @@ function statusPart(
   const written: readonly string[] = [...IDENTITY, ...statusParts(kind)];
   const entries = Object.entries(metadata).filter(([key]) => written.includes(key));
   const rest = { apiVersion, kind: kind.kind, metadata: Object.fromEntries(entries) };
-  return status === undefined ? rest : { ...rest, status };
+  if (status === undefined) return rest;
+  if (subresource !== 'approval' || !isRecord(status)) return { ...rest, status };
+  // An approval does not write the certificate, so its manager must not own it.
+  const { certificate: _certificate, ...approval } = status;
+  return { ...rest, status: approval };
 }
 
 /**
@@ -81,9 +102,11 @@ function statusPart(
  * the part that the target does not write. The written part is decoded after the merge.
  */
 function deeperFaults(target: Target, body: object): readonly string[] {
-  const { kind, served } = target;
+  const { kind, served, subresource } = target;
   const isWritten = (path: string): boolean =>
-    !kind.hasStatus || /^status\b/.test(path) === writesStatus(target);
+    !kind.hasStatus ||
+    (/^status\b/.test(path) === writesStatus(target) &&
+      !(subresource === 'approval' && path === 'status.certificate'));
   return checkStructure(body, (served ?? kind).schema, { onUnknown: 'keep' }).flatMap((problem) => {
     if (problem.kind === 'unknown') return `.${problem.path}: field not declared in schema`;
     return isWritten(problem.path) ? [] : `.${problem.path}: ${problem.message}`;
@@ -115,6 +138,12 @@ function findFaults(
   const seen = new Set<string>();
   for (const [at, item] of value.entries()) {
     if (faults.length >= FAULTS_MAX) return;
+    if (type.shape === 'set' && item === null) {
+      faults.push(
+        `${pathText(path)}: element ${at}: associative list without keys has an element that's an explicit null`,
+      );
+      continue;
+    }
     const step = type.shape === 'set' ? valueStep(item) : itemStep(type, item);
     if (step === undefined) {
       const keys =

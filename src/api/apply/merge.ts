@@ -68,7 +68,8 @@ function* mergeLists(
   for (const item of live) {
     if (endsStep()) yield;
     const step = stepOf(item);
-    if (!present.has(step)) present.set(step, item);
+    // Stored items with the same key are replaced by the configuration's item, not merged with it.
+    present.set(step, present.has(step) ? undefined : item);
   }
   const wanted: string[] = [];
   const wantedSteps = new Set<string>();

@@ -87,6 +87,10 @@ function mergeField(field: FieldSchema | undefined, { target, patch, key }: Fiel
     return;
   }
   const merges = field?.type === 'array' && strategies(field).includes('merge');
+  if (!merges && Array.isArray(present)) {
+    setMember(target, key, withoutDirectives(value));
+    return;
+  }
   const before = Array.isArray(present) ? present : [];
   const order = merges ? orderOf(patch, key) : undefined;
   // A list that the object lacks is taken as it is, so items with the same key all stay.
@@ -175,17 +179,36 @@ function mergeScalars(target: readonly unknown[], patch: readonly unknown[]): un
   return result;
 }
 
-/** Removes directives from a list that is replaced as a whole. */
+/** Removes directives and nulls from a list that is taken as a whole. */
 function cleanList(field: FieldSchema | undefined, items: readonly unknown[]): unknown[] {
   return items
-    .filter(
-      (item) =>
-        !(isRecord(item) && (item[DIRECTIVE] === 'delete' || item[DIRECTIVE] === 'replace')),
-    )
+    .filter((item) => !isListDirective(item))
     .map((item) =>
       isRecord(item) ? mergeObject(shapeOf(field?.items), {}, item) : cloneJson(item),
     );
 }
+
+/** A copy without directives. Nulls stay: in a map they decode to the zero value. */
+function withoutDirectives(value: unknown): unknown {
+  if (Array.isArray(value)) {
+    return value.filter((item) => !isListDirective(item)).map(withoutDirectives);
+  }
+  if (!isRecord(value)) return value;
+  const copy: Json = {};
+  for (const key of Object.keys(value)) {
+    if (!isDirectiveKey(key)) setMember(copy, key, withoutDirectives(value[key]));
+  }
+  return copy;
+}
+
+const isListDirective = (item: unknown): boolean =>
+  isRecord(item) && (item[DIRECTIVE] === 'delete' || item[DIRECTIVE] === 'replace');
+
+const isDirectiveKey = (key: string): boolean =>
+  key === DIRECTIVE ||
+  key === RETAIN_KEYS ||
+  key.startsWith(ELEMENT_ORDER) ||
+  key.startsWith(DELETE_FROM_LIST);
 
 function deleteFromList(target: Json, key: string, items: unknown): void {
   if (!Array.isArray(items)) throw badRequest(`${DELETE_FROM_LIST}${key} must be a list`);

@@ -13,6 +13,7 @@ import { cloneJson } from '../objects/json.ts';
 import { badRequest, conflict, preconditionFailed } from '../status.ts';
 import type { ObjectAnswer, Target } from '../types.ts';
 import { changeObject, type Plan } from './change.ts';
+import { agreeOnNamespace } from './create.ts';
 
 const EXPECTED = {
   kind: 'Binding',
@@ -26,6 +27,7 @@ const SUBJECT = { group: '', plural: 'pods/binding' };
 export async function createBinding(request: VerbRequest, body: unknown): Promise<ObjectAnswer> {
   const { verbs, context, target } = request;
   const binding = decodeTyped(context, EXPECTED, body) as Binding;
+  agreeOnNamespace(target, binding);
   const name = target.name ?? binding.metadata.name;
   if ((binding.metadata.name ?? '') !== name) {
     throw badRequest('name in URL does not match name in Binding object');

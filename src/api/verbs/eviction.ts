@@ -5,6 +5,7 @@
  */
 
 import { isRecord } from '../../lib/is-record.ts';
+import { invalid as invalidField } from '../../resources/common/field-errors.ts';
 import { matchesLabelSelector } from '../../resources/common/labels.ts';
 import type { Pod, PodDisruptionBudget } from '../../resources/generated/kinds.ts';
 import { mayEvictUnready, needsBudget } from '../../resources/policy/evictable.ts';
@@ -19,12 +20,14 @@ import type { ApiContext } from '../objects/context.ts';
 import { nowIso } from '../objects/context.ts';
 import { apiVersionOf, encodeObject } from '../objects/encode.ts';
 import { cloneJson } from '../objects/json.ts';
-import { badRequest, failure } from '../status.ts';
+import { badRequest, failure, invalid } from '../status.ts';
 import type { DeleteOptions, ObjectAnswer } from '../types.ts';
 import { changeObject, type Plan } from './change.ts';
+import { agreeOnNamespace } from './create.ts';
 import { checkDeleteOptions, deletionPlanner } from './delete.ts';
 
 const EVICTION = { group: 'policy', kind: 'Eviction', schema: 'io.k8s.api.policy.v1.Eviction' };
+const IGNORE_READ_ERROR = 'ignoreStoreReadErrorWithClusterBreakingPotential';
 /** Maximum of `status.disruptedPods`. */
 const DISRUPTED_MAX = 2_000;
 const BUDGET_RETRY_SECONDS = 10;
@@ -73,15 +76,19 @@ function decodeEviction({ context, target }: VerbRequest, body: unknown): Evicti
   const isOlder = isRecord(body) && body['apiVersion'] === 'policy/v1beta1';
   const expected = { ...EVICTION, version: isOlder ? 'v1beta1' : 'v1' };
   const eviction = decodeTyped(context, expected, body);
+  agreeOnNamespace(target, eviction);
   if (eviction.metadata.name !== target.name) {
     throw badRequest('name in URL does not match name in Eviction object');
   }
-  const { namespace } = target;
-  const metadata = { ...eviction.metadata, ...(namespace === undefined ? {} : { namespace }) };
-  return { ...eviction, apiVersion: apiVersionOf(expected), kind: EVICTION.kind, metadata };
+  return { ...eviction, apiVersion: apiVersionOf(expected), kind: EVICTION.kind };
 }
 
-function optionsOf({ deleteOptions }: Eviction): DeleteOptions {
+function optionsOf({ metadata, deleteOptions }: Eviction): DeleteOptions {
+  if (isRecord(deleteOptions) && deleteOptions[IGNORE_READ_ERROR] === true) {
+    const why = 'can not be set for pod eviction, try after removing the option';
+    const error = invalidField(`deleteOptions.${IGNORE_READ_ERROR}`, true, why);
+    throw invalid({ ...EVICTION, plural: 'evictions' }, metadata.name, [error]);
+  }
   const options = isRecord(deleteOptions) ? (deleteOptions as DeleteOptions) : {};
   checkDeleteOptions(options);
   return options;

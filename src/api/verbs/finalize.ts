@@ -4,6 +4,7 @@
  */
 
 import { runYielding } from '../../lib/event-loop/time-budget.ts';
+import { takeMetadata } from '../../resources/common/declare-kind.ts';
 import { validateNamespaceFinalizers } from '../../resources/core/namespace.ts';
 import type { KubeObject } from '../../resources/types.ts';
 import type { VerbRequest } from '../admission/types.ts';
@@ -22,7 +23,7 @@ import { refuseChange } from './validate.ts';
 
 type Namespace = KubeObject & { spec?: { finalizers?: string[] } };
 
-/** Replaces spec.finalizers by those of the body. */
+/** Replaces spec.finalizers, and the metadata that clients may write, by those of the body. */
 export async function finalizeNamespace(
   request: VerbRequest,
   body: unknown,
@@ -36,6 +37,7 @@ export async function finalizeNamespace(
   const changed = await changeObject(request, async (old) => {
     checkPreconditions(target, wanted, old);
     const object = cloneJson(old) as Namespace;
+    takeMetadata(object.metadata, wanted.metadata);
     object.spec = { ...object.spec, finalizers: [...(wanted.spec?.finalizers ?? [])] };
     if (object.spec.finalizers?.length === 0) delete object.spec.finalizers;
     const manager = managerOf(context, target, 'Update');

@@ -7,12 +7,14 @@ import { runYielding } from '../../lib/event-loop/time-budget.ts';
 import { invariant } from '../../lib/invariant.ts';
 import { isRecord } from '../../lib/is-record.ts';
 import { type ScaleForm, scaleFormOf, scaleInForm } from '../../resources/apps/scale-forms.ts';
+import { withoutUndefined } from '../../resources/common/declare-kind.ts';
 import { invalid as invalidField } from '../../resources/common/field-errors.ts';
 import type { Scale } from '../../resources/generated/kinds.ts';
 import type { KubeObject, ScaleDeclaration } from '../../resources/types.ts';
 import { admitOwn } from '../admission/chain.ts';
 import type { VerbRequest } from '../admission/types.ts';
 import { type Application, applyTo } from '../apply/apply.ts';
+import { requireDeclaredFields } from '../apply/configuration.ts';
 import { entriesIn } from '../apply/managers.ts';
 import { managerOf, trackChange } from '../apply/track.ts';
 import { type DecodeOptions, decodeTyped } from '../objects/body.ts';
@@ -24,7 +26,7 @@ import { invalid, methodNotSupported, subjectOf } from '../status.ts';
 import type { Configuration, ObjectAnswer, Patch, Target } from '../types.ts';
 import { requireManager } from './apply.ts';
 import { changeObject, type Planner } from './change.ts';
-import { agreeOnName } from './create.ts';
+import { agreeOnName, agreeOnNamespace } from './create.ts';
 import { getObject } from './get.ts';
 import { applyPatch, invalidPatchResult } from './patch.ts';
 import { plannerFor } from './update.ts';
@@ -70,9 +72,13 @@ async function applyScale(request: VerbRequest, patch: Configuration): Promise<O
   const given = isRecord(patch.body) ? cloneJson(patch.body) : patch.body;
   const asked =
     isRecord(given) && isRecord(given['spec']) && given['spec']['replicas'] !== undefined;
+  requireDeclaredFields(formOf(target), given);
   const { metadata, spec } = decodeScale(request, given);
   const main = mainRequest(request);
-  const configuration: KubeObject & { spec?: object } = { metadata, spec: {} };
+  // The right to scale an object does not include its labels, owners or other metadata.
+  const { name, uid, resourceVersion } = metadata;
+  const identity = withoutUndefined({ name, uid, resourceVersion });
+  const configuration: KubeObject & { spec?: object } = { metadata: identity, spec: {} };
   if (asked) declaration.setReplicas(configuration, spec?.replicas ?? 0);
   const application: Application = {
     context,
@@ -127,6 +133,7 @@ function decodeScale(
   const scale = decodeTyped(context, formOf(target), body, refuse) as Scale;
   const name = requiredName(target);
   agreeOnName(name, scale);
+  agreeOnNamespace(target, scale);
   checkReplicas(scale);
   return scale;
 }

@@ -17,6 +17,7 @@ import type { ApiContext } from '../objects/context.ts';
 import { nowIso } from '../objects/context.ts';
 import { badRequest, conflict, failure, forbidden, invalid, notFound } from '../status.ts';
 import type { ObjectAnswer, TokenRequest } from '../types.ts';
+import { agreeOnNamespace } from './create.ts';
 import { getObject } from './get.ts';
 
 const API_VERSION = 'authentication.k8s.io/v1';
@@ -45,6 +46,7 @@ export async function createToken(request: VerbRequest, body: unknown): Promise<
     throw failure(501, 'NotImplemented', 'service account tokens are not issued by this server');
   }
   const tokenRequest = decodeTyped(context, EXPECTED, body) as TokenRequestObject;
+  agreeOnNamespace(request.target, tokenRequest);
   const write = { operation: 'create', own: EXPECTED, object: tokenRequest } as const;
   await admitOwn(request, write);
   const { item } = await getObject(request, {});

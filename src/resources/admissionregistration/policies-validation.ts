@@ -5,6 +5,7 @@
 
 import { KEYWORDS } from '../cel/syntax/names.ts';
 import { DYN } from '../cel/types.ts';
+import { validateConditions } from '../common/conditions-validation.ts';
 import { repeats } from '../common/equality.ts';
 import { duplicate, forbidden, invalid, notSupported, required } from '../common/field-errors.ts';
 import {
@@ -254,4 +255,19 @@ function isIdentifier(name: string): boolean {
 
 function isBlank(text: string | undefined): boolean {
   return (text ?? '').trim() === '';
+}
+
+/** Validates the status of a ValidatingAdmissionPolicy. */
+export function validatePolicyStatus({ status }: ValidatingAdmissionPolicy): FieldError[] {
+  const warnings = status?.typeChecking?.expressionWarnings ?? [];
+  return [
+    ...warnings.flatMap(({ warning, fieldRef = '' }, index) => {
+      const at = `status.typeChecking.expressionWarnings[${index}]`;
+      return [
+        ...(warning ? [] : [required(`${at}.warning`)]),
+        ...(fieldRef.trim() === '' ? [required(`${at}.fieldRef`)] : []),
+      ];
+    }),
+    ...validateConditions(status?.conditions, 'status.conditions'),
+  ];
 }

@@ -1,7 +1,6 @@
 /** Admission policies, which validate or mutate writes with CEL, and their bindings. */
 
 import { AGE_COLUMN, ageCell, column, NAME_COLUMN } from '../common/columns.ts';
-import { validateConditions } from '../common/conditions-validation.ts';
 import { declareKind, PLAIN } from '../common/declare-kind.ts';
 import { formatLabelSelector } from '../common/labels.ts';
 import { olderVersion } from '../common/older-version.ts';
@@ -18,6 +17,7 @@ import type { KubeObject } from '../types.ts';
 import {
   validateMutatingPolicy,
   validatePolicyBinding,
+  validatePolicyStatus,
   validateValidatingBinding,
   validateValidatingPolicy,
 } from './policies-validation.ts';
@@ -47,7 +47,7 @@ export const validatingPolicyKind = declareKind<ValidatingAdmissionPolicy>({
     policy.status = {};
   },
   validate: validateValidatingPolicy,
-  validateStatusUpdate: ({ status }) => validateConditions(status?.conditions, 'status.conditions'),
+  validateStatusUpdate: validatePolicyStatus,
   columns: [
     NAME_COLUMN,
     column('Validations', 'Number of rules.', 'integer'),

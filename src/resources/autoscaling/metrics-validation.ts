@@ -2,6 +2,7 @@
 import { forbidden, invalid, notSupported, required } from '../common/field-errors.ts';
 import { pathSegmentProblems } from '../common/names-validation.ts';
 import { parseQuantity } from '../common/quantity.ts';
+import { containerResourceNameErrors } from '../common/resource-names.ts';
 import { validateDnsLabel, validateGrammar, validateName } from '../common/values-validation.ts';
 import type {
   CrossVersionObjectReference,
@@ -75,7 +76,8 @@ function sourceErrors(metric: MetricSpec, name: Source, field: string): FieldErr
     errors.push(...metricErrors(metric[name]?.metric, `${field}.metric`));
   }
   if (name === 'containerResource') {
-    const { container = '' } = metric.containerResource ?? {};
+    const { container = '', name: resource = '' } = metric.containerResource ?? {};
+    if (resource !== '') errors.push(...containerResourceNameErrors(resource, `${field}.name`));
     errors.push(
       ...(container === ''
         ? [required(`${field}.container`, 'must specify a container')]

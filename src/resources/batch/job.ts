@@ -51,6 +51,7 @@ export const jobKind = declareKind<Job>({
     lifecycle.prepareUpdate?.(job, old, context);
     labelAsPods(job);
   },
+  prepareStatusUpdate: labelAsPods,
   validate: validateJob,
   validateCreate: ({ spec }) => validateIndexCount(spec, 'spec'),
   warnings: ({ metadata, spec }) => [

@@ -1,7 +1,7 @@
 /** Namespaces. A deleted one stays Terminating until its finalizer is removed. */
 
 import { AGE_COLUMN, ageCell, column, NAME_COLUMN } from '../common/columns.ts';
-import { declareKind, PLAIN } from '../common/declare-kind.ts';
+import { declareKind, PLAIN, validatorsOf } from '../common/declare-kind.ts';
 import { invalid } from '../common/field-errors.ts';
 import { validateFinalizerDomain } from '../common/metadata-validation.ts';
 import { labelKeyProblems } from '../common/names-validation.ts';
@@ -69,10 +69,16 @@ function validateNamespace(namespace: Namespace): FieldError[] {
 }
 
 /** As `validateNamespace`, for the finalize subresource. */
-export function validateNamespaceFinalizers(namespace: Namespace): FieldError[] {
-  return (namespace.spec?.finalizers ?? []).flatMap((finalizer, index) =>
+export function validateNamespaceFinalizers(namespace: Namespace, old: Namespace): FieldError[] {
+  const { nameRule, namespaced } = namespaceKind;
+  const ofMetadata = validatorsOf<Namespace>({ nameRule, namespaced }).validateUpdate(
+    namespace,
+    old,
+  );
+  const ofSpec = (namespace.spec?.finalizers ?? []).flatMap((finalizer, index) =>
     finalizerErrors(finalizer, `spec.finalizers[${index}]`),
   );
+  return [...ofMetadata, ...ofSpec];
 }
 
 function finalizerErrors(finalizer: string, at: string): FieldError[] {

@@ -71,6 +71,9 @@ export const ingressKind = declareKind<Ingress>({
   defaults: (ingress) => {
     ingress.spec ??= {};
   },
+  prepareStatusUpdate: ({ status }) => {
+    if (status !== undefined) status.loadBalancer ??= {};
+  },
   validate: validateIngress,
   validateCreate: validateIngressClassGiven,
   validateStatusUpdate: validateIngressStatus,

@@ -4,6 +4,7 @@
  */
 
 import { AGE_COLUMN, ageCell, column, NAME_COLUMN } from '../common/columns.ts';
+import { validateConditions } from '../common/conditions-validation.ts';
 import { declareKind, PLAIN, specAndStatus } from '../common/declare-kind.ts';
 import { sameMeaning } from '../common/equality.ts';
 import { invalid } from '../common/field-errors.ts';
@@ -129,5 +130,8 @@ function validateDisruptionBudgetStatus(
     'desiredHealthy',
     'expectedPods',
   ] as const;
-  return counts.flatMap((name) => validateNonNegative(status?.[name], `status.${name}`));
+  return [
+    ...validateConditions(status?.conditions, 'status.conditions'),
+    ...counts.flatMap((name) => validateNonNegative(status?.[name], `status.${name}`)),
+  ];
 }

@@ -32,6 +32,10 @@ const KNOWN: readonly { readonly text: RegExp; readonly why: string }[] = [
     text: /POST services \{"metadata":\{"name":"1a"\}.*\n.*422.*\n.*201/,
     why: "since Kubernetes 1.36 a Service's name may begin with a digit",
   },
+  {
+    text: /\n.*422.*\n.*422 \{"warning":"[^{]*has no effect[^{]*\{.*can not be set for pod eviction/,
+    why: 'Skein warns of this option wherever it is sent, also in a refusal',
+  },
 ];
 
 t.test('upstream: sequences of requests', async (t) => {

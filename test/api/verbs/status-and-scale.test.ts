@@ -4,7 +4,13 @@ import t from 'tap';
 import { SAMPLES } from '../http/samples.ts';
 import { type Loose, parse, setUp } from './harness.ts';
 
-const CONDITION = { type: 'Tested', status: 'True', reason: 'Test', message: 'set by a test' };
+const CONDITION = {
+  type: 'Tested',
+  status: 'True',
+  reason: 'Test',
+  message: 'set by a test',
+  lastTransitionTime: '2020-01-01T00:00:00Z',
+};
 const CONDITIONS = { conditions: [CONDITION] };
 const BALANCED = { loadBalancer: { ingress: [{ ip: '192.0.2.1' }] } };
 

@@ -96,10 +96,11 @@ function defaultService(service: Service): void {
     // ExternalName Services have no `internalTrafficPolicy`.
     delete spec.internalTrafficPolicy;
   }
-  service.status ??= { loadBalancer: {} };
+  service.status ??= {};
+  service.status.loadBalancer ??= {};
   if (spec.type !== 'LoadBalancer') return;
   spec.allocateLoadBalancerNodePorts ??= true;
-  for (const address of service.status.loadBalancer?.ingress ?? []) {
+  for (const address of service.status.loadBalancer.ingress ?? []) {
     if (address.ip) address.ipMode ??= 'VIP';
   }
 }

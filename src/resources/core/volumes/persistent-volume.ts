@@ -39,11 +39,12 @@ export const persistentVolumeKind = declareKind<PersistentVolume>({
   },
   prepareUpdate: (volume, old) => assignOptional(volume, 'status', old.status),
   prepareStatusUpdate: ({ status }, old, { nowIso }) => {
-    if (status === undefined || status.phase === old.status?.phase) return;
-    const { lastPhaseTransitionTime = old.status?.lastPhaseTransitionTime } = status;
-    if (lastPhaseTransitionTime === old.status?.lastPhaseTransitionTime) {
-      status.lastPhaseTransitionTime = nowIso;
-    }
+    if (status === undefined) return;
+    const before = old.status?.lastPhaseTransitionTime;
+    // A new time from the client stays.
+    if ((status.lastPhaseTransitionTime ?? before) !== before) return;
+    const time = status.phase === old.status?.phase ? before : nowIso;
+    assignOptional(status, 'lastPhaseTransitionTime', time);
   },
   validate: validatePersistentVolume,
   validateUpdate: validatePersistentVolumeUpdate,

@@ -193,6 +193,11 @@ an apply approves a certificate request:
       kind: CertificateSigningRequest
       metadata: { name: a }
       status: { conditions: [{ type: Approved, status: "True" }] }
+  - apply /apis/certificates.k8s.io/v1/certificatesigningrequests/a/approval?fieldManager=one:
+      apiVersion: certificates.k8s.io/v1
+      kind: CertificateSigningRequest
+      metadata: { name: a }
+      status: { certificate: eA==, conditions: [{ type: Approved, status: "True" }] }
 
 an apply ignores the namespace of a cluster-scoped object:
   - apply /apis/rbac.authorization.k8s.io/v1/clusterroles/a?fieldManager=one: &role
@@ -228,3 +233,141 @@ the conditions of a policy are validated:
 an EndpointSlice of names is deprecated:
   - POST discovery.k8s.io/v1/endpointslices:
       { metadata: { name: a }, addressType: FQDN, endpoints: [{ addresses: [a.example.com] }] }
+
+a change of annotations counts in the generation of a Deployment:
+  - POST apps/v1/deployments: &workload
+      metadata: { name: a }
+      spec:
+        selector: { matchLabels: { a: b } }
+        template:
+          metadata: { labels: { a: b } }
+          spec: { containers: [{ name: a, image: a }] }
+  - merge apps/v1/deployments/a: { metadata: { annotations: { a: b } } }
+  - merge apps/v1/deployments/a: { metadata: { labels: { a: b } } }
+  - merge apps/v1/deployments/a/status: { metadata: { annotations: { a: c } } }
+  - merge apps/v1/deployments/a: { metadata: { annotations: { a: d } }, spec: { replicas: 2 } }
+  - merge apps/v1/deployments/a: { metadata: { annotations: { a: null } } }
+  - merge apps/v1/deployments/a: { metadata: { annotations: {} } }
+  - POST apps/v1/replicasets: *workload
+  - merge apps/v1/replicasets/a: { metadata: { annotations: { a: b } } }
+
+an apply to a Scale changes only the replicas:
+  - POST apps/v1/deployments: *workload
+  - apply apps/v1/deployments/a/scale?fieldManager=one&force=true:
+      apiVersion: autoscaling/v1
+      kind: Scale
+      metadata:
+        name: a
+        labels: { a: b }
+        annotations: { a: b }
+        finalizers: [example.com/a]
+        ownerReferences: [{ apiVersion: v1, kind: ConfigMap, name: a, uid: a }]
+      spec: { replicas: 2 }
+  - GET apps/v1/deployments/a
+  - apply apps/v1/deployments/a/scale?fieldManager=one&force=true:
+      { apiVersion: autoscaling/v1, kind: Scale, metadata: { name: a }, spec: { Replicas: 3 } }
+
+the body for a subresource must be in the namespace of the path:
+  - POST pods: &pod { metadata: { name: a }, spec: { containers: [{ name: a, image: a }] } }
+  - POST pods/a/binding: { metadata: { name: a, namespace: b }, target: { name: a } }
+  - POST pods/a/eviction:
+      { apiVersion: policy/v1, kind: Eviction, metadata: { name: a, namespace: b } }
+  - POST serviceaccounts/default/token: { metadata: { namespace: b }, spec: {} }
+  - POST apps/v1/deployments: *workload
+  - PUT apps/v1/deployments/a/scale: { metadata: { name: a, namespace: b }, spec: { replicas: 2 } }
+  - merge apps/v1/deployments/a/scale: { metadata: { namespace: b } }
+
+an eviction cannot ignore errors of the store:
+  - POST pods: *pod
+  - POST pods/a/eviction:
+      apiVersion: policy/v1
+      kind: Eviction
+      metadata: { name: a }
+      deleteOptions: { ignoreStoreReadErrorWithClusterBreakingPotential: true }
+
+a write to finalize takes the metadata of a namespace:
+  - POST /api/v1/namespaces:
+      metadata: { name: finalized, labels: { a: b }, finalizers: [example.com/a] }
+  - PUT /api/v1/namespaces/finalized/finalize:
+      metadata: { name: finalized, labels: { a: "!" } }
+  - PUT /api/v1/namespaces/finalized/finalize:
+      metadata: { name: finalized, annotations: { a: b } }
+
+a volume keeps the time of its phase:
+  - POST /api/v1/persistentvolumes:
+      metadata: { name: phased }
+      spec: { accessModes: [ReadWriteOnce], capacity: { storage: 1Gi }, hostPath: { path: /a } }
+  - merge /api/v1/persistentvolumes/phased/status: { status: { lastPhaseTransitionTime: null } }
+
+a Job gets its labels back in a write of its status:
+  - POST batch/v1/jobs:
+      metadata: { name: a }
+      spec: { template: { spec: { restartPolicy: Never, containers: [{ name: a, image: a }] } } }
+  - PUT batch/v1/jobs/a/status: { metadata: { name: a }, status: { active: 1 } }
+
+the status of a Service and of an Ingress always has a loadBalancer:
+  - POST services: { metadata: { name: a }, spec: { ports: [{ port: 80 }] } }
+  - PUT services/a/status: { metadata: { name: a }, status: {} }
+  - json services/a/status: [{ op: add, path: /status/loadBalancer/ingress, value: [] }]
+  - POST /apis/networking.k8s.io/v1/ingressclasses:
+      { metadata: { name: a }, spec: { controller: example.com/a } }
+  - POST networking.k8s.io/v1/ingresses:
+      metadata: { name: a }
+      spec: { ingressClassName: a, defaultBackend: { service: { name: a, port: { number: 80 } } } }
+  - merge networking.k8s.io/v1/ingresses/a/status: { status: { loadBalancer: null } }
+  - json networking.k8s.io/v1/ingresses/a/status:
+      [{ op: add, path: /status/loadBalancer/ingress, value: [{ ip: 192.0.2.1 }] }]
+
+the conditions of a disruption budget are validated:
+  - POST policy/v1/poddisruptionbudgets: { metadata: { name: a }, spec: { minAvailable: 1 } }
+  - merge policy/v1/poddisruptionbudgets/a/status:
+      status: { conditions: [{ type: A, status: "True", reason: A }] }
+
+the warnings of a policy's type check are validated:
+  - POST /apis/admissionregistration.k8s.io/v1/validatingadmissionpolicies:
+      metadata: { name: a }
+      spec:
+        matchConstraints:
+          resourceRules: [{ apiGroups: [a], apiVersions: [v1], operations: [CREATE], resources: [a] }]
+        validations: [{ expression: "true" }]
+  - merge /apis/admissionregistration.k8s.io/v1/validatingadmissionpolicies/a/status:
+      status: { typeChecking: { expressionWarnings: [{ fieldRef: " " }] } }
+
+an autoscaler measures only resources that containers have:
+  - POST autoscaling/v2/horizontalpodautoscalers:
+      metadata: { name: a }
+      spec:
+        maxReplicas: 2
+        scaleTargetRef: { apiVersion: apps/v1, kind: Deployment, name: a }
+        metrics:
+          - type: ContainerResource
+            containerResource:
+              { name: storage, container: a, target: { type: Utilization, averageUtilization: 50 } }
+
+an apply refuses a null in a set:
+  - apply configmaps/a?fieldManager=one:
+      { apiVersion: v1, kind: ConfigMap, metadata: { name: a, finalizers: [null] } }
+
+an apply replaces items with the same key, and merges into neither:
+  - POST podtemplates:
+      metadata: { name: a }
+      template:
+        spec: { containers: [{ name: a, image: a, env: [{ name: A, value: a }, { name: A, value: b }] }] }
+  - apply podtemplates/a?fieldManager=one&force=true:
+      apiVersion: v1
+      kind: PodTemplate
+      metadata: { name: a }
+      template:
+        spec:
+          containers:
+            - name: a
+              env: [{ name: A, valueFrom: { fieldRef: { fieldPath: metadata.name } } }]
+
+a strategic merge patch keeps the nulls in a list that it replaces:
+  - POST networking.k8s.io/v1/networkpolicies:
+      metadata: { name: a }
+      spec: { podSelector: {}, ingress: [{ ports: [{ port: 80 }] }] }
+  - strategic networking.k8s.io/v1/networkpolicies/a:
+      spec:
+        ingress: [{ from: [{ podSelector: { matchLabels: { a: null, b: c } } }], ports: null }]
+        egress: [{ to: [{ podSelector: { matchLabels: { a: null, b: c } } }] }]
