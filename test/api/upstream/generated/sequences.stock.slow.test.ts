@@ -46,13 +46,13 @@ t.test('upstream: generated sequences', { timeout: 0 }, async (t) => {
     const sequence = sequenceOf(seed, subjects, theirSchemas);
     const gaps = new Set<string>();
     const [theirs, ours] = await Promise.all([
-      play(sendOver(upstream.server, agent, always), sequence),
+      play(notingPanics(sendOver(upstream.server, agent, always)), sequence),
       play(notingGaps(sendTo(server), [theirSchemas, ourSchemas], gaps), sequence),
     ]);
 
     const problems = [
       ...findingsOf(sequence.steps, theirs, ours)
-        .filter((finding) => reasonFor(finding) === undefined)
+        .filter((finding) => reasonFor(finding, sequence.steps) === undefined)
         .map((finding) => reportOf(finding.index, finding.step, [finding])),
       ...gaps,
     ];
@@ -60,6 +60,16 @@ t.test('upstream: generated sequences', { timeout: 0 }, async (t) => {
     t.equal(problems.length, 0, sequence.name, { diagnostic: false });
   }
 });
+
+/** kube-apiserver closes the connection when a handler panics. That becomes an answer to compare. */
+function notingPanics(send: Send): Send {
+  return (request) =>
+    send(request).catch((error: NodeJS.ErrnoException) => {
+      if (error.code !== 'ECONNRESET') throw error;
+      const status = { kind: 'Status', message: 'kube-apiserver has closed the connection' };
+      return { code: 502, headers: {}, text: JSON.stringify(status) };
+    });
+}
 
 /** Sends as `send` does, and adds to `gaps` each required field that an answer lacks. */
 function notingGaps(send: Send, schemas: readonly Definitions[], gaps: Set<string>): Send {
