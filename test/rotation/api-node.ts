@@ -127,7 +127,7 @@ async function startServices(context: NodeContext): Promise<Client> {
     actors,
     client,
     authorizer,
-    features: { kinds: {}, roles: OF_FEATURES.roles },
+    features: { kinds: {}, roles: OF_FEATURES.roles, holdsLevel: () => false },
     featureParts: [],
     comparison: { compareIfInDoubt: async () => {} },
   });

@@ -139,10 +139,12 @@ export async function vaultSuite(t: Test, cluster: TestCluster): Promise<void> {
       await write('sys/leases/revoke', { lease_id: next.lease_id });
     },
     async 'a revoked lease ends the token and removes its objects'(t) {
+      const objects = () => k.run('get serviceaccounts,roles,rolebindings -o name');
+      t.match(await objects(), '/v-');
       t.match(await getWith(credentials, 'pods'), { code: 0 });
       await write('sys/leases/revoke', { lease_id: credentials.lease_id });
       await t.resolves(untilPods(credentials, /logged in|Unauthorized/));
-      t.notMatch(await k.run('get serviceaccounts,roles,rolebindings -o name'), '/v-');
+      t.notMatch(await objects(), '/v-');
     },
     async 'the token of a deleted pod no longer logs in'(t) {
       const token = await k.run(`exec client -- cat ${TOKEN_FILE}`);
