@@ -1,6 +1,6 @@
 /**
  * PersistentVolumeClaims of a StatefulSet's pods: created before the pod, and given the owners that
- * persistentVolumeClaimRetentionPolicy asks for.
+ * persistentVolumeClaimRetentionPolicy asks for. `retention.ts` says why some are deleted here.
  */
 
 import type { Client } from '../../../src/client/types.ts';
@@ -84,28 +84,41 @@ export async function reconcileClaims(
   const isShrinking = byOrdinal.keys().some((ordinal) => losesClaims(set, ordinal));
   const scaleDown = { mayShrink, mayOldReleaseLead: isShrinking && mayOldReleaseLead() };
   for (const { claim, ordinal } of presentClaims(client, set)) {
-    const { namespace, name, deletionTimestamp } = claim.metadata;
     const pod = byOrdinal.get(ordinal);
-    if (pod === undefined && isDue(claim, set, ordinal)) {
-      // The pod may have left the set by a change of its labels, and still run.
-      const released = client
-        .informer('Pod')
-        .get({ namespace, name: `${set.metadata.name}-${ordinal}` });
-      if (released === undefined && deletionTimestamp === undefined) {
-        await deleteIfPresent(client, 'PersistentVolumeClaim', claim);
-      }
-      continue;
-    }
     const retention =
       pod === undefined
-        ? decideIdleOwners(claim, set)
+        ? decideIdleOwners(claim, set, ordinal)
         : decideOwners(claim, set, { pod, ...scaleDown });
     if (retention.hasConflict) {
-      const text = `The retention policy is ignored for PersistentVolumeClaim ${name}, which has another controller in its ownerReferences`;
+      const text = `The retention policy is ignored for PersistentVolumeClaim ${claim.metadata.name}, which has another controller in its ownerReferences`;
       events.event(ownerOf(set), 'Warning', 'ConflictingController', text);
     }
     await writeRetention(client, set, { claim, retention });
   }
+}
+
+/**
+ * Deletes the claims with the annotation SCALED_DOWN_BY whose pods are gone. Tries all of them, and
+ * then rejects if a deletion has failed.
+ */
+export async function deleteScaledDownClaims(client: Client, seen: StatefulSet): Promise<void> {
+  if (seen.spec.persistentVolumeClaimRetentionPolicy?.whenScaled !== 'Delete') return;
+  const errors: unknown[] = [];
+  for (const { claim, ordinal } of presentClaims(client, seen)) {
+    const { namespace, resourceVersion, deletionTimestamp } = claim.metadata;
+    if (!isAnnotatedBy(claim, seen) || deletionTimestamp !== undefined) continue;
+    // The set may have been scaled up or changed to Retain during the previous write.
+    const set = client.informer('StatefulSet').get(seen.metadata);
+    if (set === undefined || !isDue(claim, set, ordinal)) continue;
+    // The pod is found by its name, because it may have left the set by a change of its labels.
+    if (client.informer('Pod').get({ namespace, name: `${set.metadata.name}-${ordinal}` }))
+      continue;
+    const preconditions = resourceVersion === undefined ? {} : { resourceVersion };
+    await deleteIfPresent(client, 'PersistentVolumeClaim', claim, { preconditions }).catch(
+      (error: unknown) => errors.push(error),
+    );
+  }
+  if (errors.length > 0) throw errors[0];
 }
 
 async function writeRetention(

@@ -35,9 +35,10 @@ export function decideOwners(
   set: StatefulSet,
   { pod, mayShrink, mayOldReleaseLead }: PodInputs,
 ): Retention {
-  const isScaledAway = losesClaims(set, ordinalOf(set, pod.metadata.name));
+  const ordinal = ordinalOf(set, pod.metadata.name);
+  const isScaledAway = losesClaims(set, ordinal);
   const hasBegun = isOwnedBy(claim, pod) || isAnnotatedBy(claim, set);
-  if (isScaledAway && !mayShrink && !hasBegun) return decideIdleOwners(claim, set);
+  if (isScaledAway && !mayShrink && !hasBegun) return decideIdleOwners(claim, set, ordinal);
   const { ownerReferences: present = [] } = claim.metadata;
   const { whenScaled, whenDeleted } = set.spec.persistentVolumeClaimRetentionPolicy ?? {};
   const ofSet = controllerReference(set, 'apps/v1', 'StatefulSet');
@@ -56,20 +57,30 @@ export function decideOwners(
 
 /**
  * The owners that a claim without a pod needs. It gets no new owner, since the set may never have
- * used it. It loses the set as its owner if the policy is back at Retain.
+ * used it. It loses the set as its owner if the policy is back at Retain. It keeps its annotation
+ * only while it is due for deletion.
  */
-export function decideIdleOwners(claim: PersistentVolumeClaim, set: StatefulSet): Retention {
+export function decideIdleOwners(
+  claim: PersistentVolumeClaim,
+  set: StatefulSet,
+  ordinal: number | undefined,
+): Retention {
   const { ownerReferences: present = [] } = claim.metadata;
   const isRetained = set.spec.persistentVolumeClaimRetentionPolicy?.whenDeleted !== 'Delete';
   const owners = isRetained ? present.filter(({ uid }) => uid !== set.metadata.uid) : present;
-  return { owners, hasConflict: false };
+  return { owners, isAnnotated: isDue(claim, set, ordinal), hasConflict: false };
 }
 
 /**
  * True if a claim without a pod is to be deleted because of its annotation. Like the garbage
  * collector, the controller keeps a claim that has another owner.
  */
-export function isDue(claim: PersistentVolumeClaim, set: StatefulSet, ordinal: number): boolean {
+export function isDue(
+  claim: PersistentVolumeClaim,
+  set: StatefulSet,
+  ordinal: number | undefined,
+): boolean {
+  if (set.metadata.deletionTimestamp !== undefined) return false;
   const { ownerReferences = [] } = claim.metadata;
   const isShared = ownerReferences.some(({ uid }) => uid !== set.metadata.uid);
   return isAnnotatedBy(claim, set) && losesClaims(set, ordinal) && !isShared;

@@ -23,6 +23,7 @@ import {
 } from '../common/revisions.ts';
 import {
   addClaimIndex,
+  deleteScaledDownClaims,
   hasCondemnedClaim,
   makeClaims,
   ownsAnyClaim,
@@ -39,7 +40,10 @@ import { identityLabels, lacksIdentity, ordinalOf, ownerOf, statefulPod } from '
  */
 const AWAY_MS = 300;
 const CHANGES_ONLY = { changesOnly: true };
-/** While a pod owns its claim, `mayOldReleaseLead` is polled at this interval. */
+/**
+ * While a scaled-down pod owns a claim, its set is reconciled at this interval. No watch reports
+ * the start of a downgrade, and the pod must lose the claim before an old release leads.
+ */
 const RELEASE_POLL_MS = 2000;
 
 export type StatefulSetOptions = {
@@ -156,14 +160,15 @@ class StatefulSetController implements PodOwnersWork<StatefulSet> {
     this.#streaks.observe(set.metadata, before.pods, nowMs);
     // This comes first: a scaled-down pod must own its claims before it is deleted, and a pod that
     // is wanted again must lose them even if no pod can be created.
-    const claimFailure = await reconcileClaims(this.#context, set, {
-      pods: before.pods,
-      mayShrink: mayShrink(before),
-      mayOldReleaseLead: this.#mayOldReleaseLead,
-    }).then(
-      () => undefined,
-      (error: unknown) => ({ error }),
+    const claimFailure = await failureOf(
+      reconcileClaims(this.#context, set, {
+        pods: before.pods,
+        mayShrink: mayShrink(before),
+        mayOldReleaseLead: this.#mayOldReleaseLead,
+      }),
     );
+    // Admission may refuse to delete a claim for good, so this failure must not hold up any pod.
+    const deletionFailure = await failureOf(deleteScaledDownClaims(client, set));
     const steps = decideSteps(before);
     const made: Pod[] = [];
     for (const { ordinal, revision } of steps.create) {
@@ -192,9 +197,9 @@ class StatefulSetController implements PodOwnersWork<StatefulSet> {
       ...(awayMs > 0 ? [awayMs] : []),
       ...(ownsAnyClaim(client, set, before.pods) ? [RELEASE_POLL_MS] : []),
     ];
-    return waits.length === 0
-      ? { kind: 'done' }
-      : { kind: 'again', afterMs: Math.min(...waits) + 1 };
+    if (waits.length > 0) return { kind: 'again', afterMs: Math.min(...waits) + 1 };
+    if (deletionFailure) throw deletionFailure.error;
+    return { kind: 'done' };
   }
 
   async gone(key: ObjectKey): Promise<void> {
@@ -220,4 +225,12 @@ class StatefulSetController implements PodOwnersWork<StatefulSet> {
     const limit = set.spec.revisionHistoryLimit ?? 10;
     if (limit >= 0) await deleteOldRevisions(client, ownerOf(set), { limit, used });
   }
+}
+
+/** Resolves with the error of `work`, or with undefined if it succeeds. */
+function failureOf(work: Promise<void>): Promise<{ readonly error: unknown } | undefined> {
+  return work.then(
+    () => undefined,
+    (error: unknown) => ({ error }),
+  );
 }

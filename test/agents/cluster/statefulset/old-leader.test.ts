@@ -52,6 +52,24 @@ async function startScaleDown(t: Test, release: { isMixed: boolean }) {
   return { cluster, change, kept, leadAsOldRelease };
 }
 
+/** Makes admission refuse the deletion of the claim with this name. */
+async function protect({ client }: TestCluster, name: string): Promise<void> {
+  const metadata = { name: 'protect' };
+  const resources = ['persistentvolumeclaims'];
+  const rule = { apiGroups: [''], apiVersions: ['v1'], operations: ['DELETE'], resources };
+  await client.create('ValidatingAdmissionPolicy', {
+    metadata,
+    spec: {
+      matchConstraints: { resourceRules: [rule] },
+      validations: [{ expression: `oldObject.metadata.name != '${name}'` }],
+    },
+  });
+  await client.create('ValidatingAdmissionPolicyBinding', {
+    metadata,
+    spec: { policyName: metadata.name, validationActions: ['Deny'] },
+  });
+}
+
 const REVERSALS = {
   'scaled up again': { replicas: 3 },
   'changed to Retain': { persistentVolumeClaimRetentionPolicy: { whenScaled: 'Retain' } },
@@ -97,4 +115,19 @@ t.test('statefulset: a scale-down in a mixed cluster deletes the claims', async 
   await cluster.until('both pods are gone', () => cluster.list('Pod').length === 1);
   await cluster.pass(1000);
   t.equal(kept(), '0');
+});
+
+t.test('statefulset: a claim that may not be deleted holds up nothing else', async (t) => {
+  const { cluster, kept } = await startScaleDown(t, { isMixed: true });
+  await protect(cluster, 'data-db-2');
+  await cluster.until('both pods are gone', () => cluster.list('Pod').length === 1);
+  await cluster.pass(1000);
+  t.equal(kept(), '0,2');
+  const uid = cluster.list('Pod')[0]?.metadata.uid;
+  await cluster.client.delete('Pod', keyOf('db-0'));
+  await cluster.pass(STOP_MS + 1000);
+  const successors = cluster.list('Pod').filter(({ metadata }) => metadata.uid !== uid);
+  t.equal(successors.length, 1, 'a deleted pod is replaced without a backoff');
+  await cluster.client.delete('ValidatingAdmissionPolicyBinding', { name: 'protect' });
+  await cluster.until('the deletion is tried again', () => kept() === '0', 120_000);
 });

@@ -1,10 +1,15 @@
 /** The writes of one pass over the claims of a StatefulSet. */
 
 import t from 'tap';
-import { addClaimIndex, reconcileClaims } from '../../../../agents/cluster/statefulset/claims.ts';
+import {
+  addClaimIndex,
+  deleteScaledDownClaims,
+  reconcileClaims,
+} from '../../../../agents/cluster/statefulset/claims.ts';
 import { SCALED_DOWN_BY } from '../../../../agents/cluster/statefulset/retention.ts';
 import type { Pod, StatefulSet } from '../../../../agents/common/kinds.ts';
 import type { EventRecorder } from '../../../../src/client/events.ts';
+import type { ClientDeleteOptions } from '../../../../src/client/types.ts';
 import type { KubeObject, OwnerReference } from '../../../../src/resources/types.ts';
 import { FakeInformers } from '../../../support/fake-informers.ts';
 
@@ -20,6 +25,8 @@ type Case = {
   readonly annotatedBy?: string;
   /** The name of a pod that has left the set. */
   readonly released?: string;
+  /** Changes to the set that were made after the pass had read it. */
+  readonly meanwhile?: { readonly metadata?: object; readonly spec?: object };
   readonly pod?: {
     readonly name: string;
     readonly nodeName?: string;
@@ -45,12 +52,14 @@ async function writesOf(given: Case): Promise<string> {
     isMixed = false,
     annotatedBy,
     released,
+    meanwhile,
   } = given;
   const informers = new FakeInformers();
   const writes: string[] = [];
   const client = informers.clientWith({
     create: async (_: string, { metadata }: KubeObject) => writes.push(`create ${metadata.name}`),
-    delete: async (_: string, { name }: { name: string }) => writes.push(`delete ${name}`),
+    delete: async (_: string, { name }: { name: string }, options: ClientDeleteOptions) =>
+      writes.push(`delete ${name} at ${options.preconditions?.resourceVersion}`),
     patch: async (_: string, { name }: { name: string }, { body }: { body: KubeObject }) => {
       const { ownerReferences, annotations } = body.metadata;
       const by = annotations === undefined ? '' : ` by ${annotations[SCALED_DOWN_BY]}`;
@@ -65,7 +74,7 @@ async function writesOf(given: Case): Promise<string> {
   if (released) informers.put('Pod', { metadata: { namespace: 'default', name: released } });
   for (const name of claims)
     informers.put('PersistentVolumeClaim', {
-      metadata: { namespace: 'default', name, ownerReferences, annotations },
+      metadata: { namespace: 'default', name, resourceVersion: '7', ownerReferences, annotations },
     });
   const set = {
     metadata: { namespace: 'default', name: 'db', uid: 'db' },
@@ -78,8 +87,18 @@ async function writesOf(given: Case): Promise<string> {
     },
   } as unknown as StatefulSet;
   const pods = pod
-    ? [{ metadata: { ...pod, uid: pod.name }, spec: { nodeName: pod.nodeName } } as Pod]
+    ? [
+        {
+          metadata: { ...pod, namespace: 'default', uid: pod.name },
+          spec: { nodeName: pod.nodeName },
+        } as Pod,
+      ]
     : [];
+  for (const one of pods) informers.put('Pod', one);
+  informers.put('StatefulSet', {
+    metadata: { ...set.metadata, ...meanwhile?.metadata },
+    spec: { ...set.spec, ...meanwhile?.spec },
+  });
   const event = (_: unknown, _type: string, reason: string) => writes.push(reason);
   const events = { event } as unknown as EventRecorder;
   await reconcileClaims({ client, events }, set, {
@@ -87,6 +106,7 @@ async function writesOf(given: Case): Promise<string> {
     mayShrink,
     mayOldReleaseLead: () => isMixed,
   });
+  await deleteScaledDownClaims(client, set);
   return writes.join() || 'nothing';
 }
 
@@ -110,8 +130,27 @@ const CASES: Record<string, readonly [Case, string]> = {
     'data-db-1 of [] by db',
   ],
   'the upgrade is over': [{ ...SURPLUS, annotatedBy: 'db' }, 'data-db-1 of [db-1] by null'],
-  'annotated, and the pod is gone': [ANNOTATED, 'delete data-db-1'],
-  'annotated, and owned by the set': [{ ...ANNOTATED, owner: { uid: 'db' } }, 'delete data-db-1'],
+  'annotated, and the pod is gone': [ANNOTATED, 'delete data-db-1 at 7'],
+  'annotated, and owned by the set': [
+    { ...ANNOTATED, policy: { whenScaled: 'Delete', whenDeleted: 'Delete' }, owner: { uid: 'db' } },
+    'delete data-db-1 at 7',
+  ],
+  'annotated, and scaled up meanwhile': [
+    { ...ANNOTATED, meanwhile: { spec: { replicas: 2 } } },
+    'nothing',
+  ],
+  'annotated, and back at Retain meanwhile': [
+    { ...ANNOTATED, meanwhile: { spec: { persistentVolumeClaimRetentionPolicy: {} } } },
+    'nothing',
+  ],
+  'annotated, and the set is deleted meanwhile': [
+    { ...ANNOTATED, meanwhile: { metadata: { deletionTimestamp: 'now' } } },
+    'nothing',
+  ],
+  'annotated, and the set is recreated meanwhile': [
+    { ...ANNOTATED, meanwhile: { metadata: { uid: 'new' } } },
+    'nothing',
+  ],
   'annotated, and wanted again': [{ ...ANNOTATED, start: 1 }, 'data-db-1 of [] by null'],
   'annotated, and back at Retain': [{ ...ANNOTATED, policy: {} }, 'data-db-1 of [] by null'],
   'annotated, with another owner': [{ ...ANNOTATED, owner: {} }, 'data-db-1 of [other] by null'],
