@@ -20,6 +20,7 @@ import {
   isNew,
   msSince,
   PATIENCE_MS,
+  unknown,
 } from '../common/diagnosis.ts';
 import { lookUp } from '../common/lookups.ts';
 import { countOf, listOf, refOf, refTo, titleOf } from '../common/refs.ts';
@@ -75,6 +76,10 @@ function* explainUndecided(of: PodCase): Steps<Finding> {
   // The scheduler binds a pod only after its volumes have been provisioned.
   const root = explainResourceClaims(of) ?? (yield* explainClaimFailure(of));
   if (root) return root;
+  if (isLate && hasHiddenResourceClaim(of)) {
+    const cause = `${title} may wait for one of its ResourceClaims, which you may not read`;
+    return unknown('ClaimsHidden', cause);
+  }
   const cause = `${title} waits for the scheduler, which runs on the leader`;
   const remedies = isLate
     ? [{ text: 'See whether there is a leader', command: 'skein status' }]
@@ -82,13 +87,17 @@ function* explainUndecided(of: PodCase): Steps<Finding> {
   return { severity: isLate ? 'warning' : 'ok', reason: 'AwaitingScheduler', cause, remedies };
 }
 
+function hasHiddenResourceClaim({ world, pod }: PodCase): boolean {
+  const { namespace } = pod.metadata;
+  return claimNamesOf(pod).some((name) => !world.mayRead(refTo('ResourceClaim', namespace, name)));
+}
+
 /** The finding of a pod that waits for a ResourceClaim. The scheduler gives it no condition. */
-function explainResourceClaims({ world, pod, title }: PodCase): Finding | undefined {
-  const kind = 'ResourceClaim';
-  const mayRead = (name: string) => world.mayRead(refTo(kind, pod.metadata.namespace, name));
-  if (!claimNamesOf(pod).every(mayRead)) return undefined;
+function explainResourceClaims(of: PodCase): Finding | undefined {
+  const { world, pod, title } = of;
+  if (hasHiddenResourceClaim(of)) return undefined;
   const why = resourceClaimsOf(pod, {
-    claim: (namespace, name) => world.client.informer(kind).get({ namespace, name }),
+    claim: (namespace, name) => world.client.informer('ResourceClaim').get({ namespace, name }),
   });
   if (typeof why !== 'string') return undefined;
   const cause = `${title} cannot be scheduled: ${why}`;

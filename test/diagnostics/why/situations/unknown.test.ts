@@ -124,6 +124,15 @@ t.test('why: a CronJob is fine only to those who may read its Jobs', async (t) =
   t.match(scene.explain(inDefault('CronJob', 'report')), unknown('JobsHidden'));
 });
 
+t.test('why: the scheduler is not blamed for a pod whose ResourceClaim is hidden', async (t) => {
+  const scene = await Scene.start(t);
+  const resourceClaims = [{ name: 'gpu', resourceClaimName: 'large' }];
+  await create(scene, 'Pod', 'solo', { spec: podSpec({}, { resourceClaims }) });
+  scene.laterMs = 60_000;
+  scene.mayRead = ({ kind }) => kind !== 'ResourceClaim';
+  t.match(scene.explain(inDefault('Pod', 'solo')), unknown('ClaimsHidden'));
+});
+
 t.test('why: a webhook is fine only if the pods behind it were seen', async (t) => {
   const scene = await Scene.start(t);
   await serveWeb(scene);
