@@ -6,8 +6,9 @@ export const HEADLESS_LABEL = 'service.kubernetes.io/headless';
 
 /**
  * True if the Service proxy ignores a slice with these labels. The slices of the EndpointSlice
- * controller are exempt: it labels only those of Services that have no cluster IP to proxy, but a
- * leader of release 0.5.0 also copies the label from a Service that has one.
+ * controller are never ignored, because a leader of release 0.5.0 copies the label to them even
+ * from a Service with a cluster IP. Later releases label only the slices of headless Services,
+ * which the proxy skips anyway.
  */
 export function isHiddenFromProxy(labels: Readonly<Record<string, string>> = {}): boolean {
   const manager = labels['endpointslice.kubernetes.io/managed-by'];

@@ -80,8 +80,8 @@ export class ClaimBinder {
   }
 
   /**
-   * Plans the pod's claims on `nodes`, or returns why it must wait for a claim. No other plan may be
-   * made or bound until this resolves.
+   * Plans the pod's claims on `nodes`, or returns why it must wait for a claim. No other plan may
+   * be made or bound until this resolves.
    */
   async plan(pod: Pod, nodes: readonly Node[]): Promise<DevicePlans | string> {
     const { client, clock, signal } = this.#context;
