@@ -6,6 +6,7 @@ import { fieldErrorText, invalid } from '../common/field-errors.ts';
 import type { CustomResourceSubresourceScale } from '../generated/kinds.ts';
 import type { SchemaNode } from '../schema-types.ts';
 import type { FieldError, KubeObject } from '../types.ts';
+import { oldMember } from './correlation.ts';
 import { embeddedErrors } from './embedded.ts';
 import { Rules } from './rules/rules.ts';
 import { replicaErrors } from './scale.ts';
@@ -25,11 +26,13 @@ const UNCHECKED =
 /**
  * Validates an object, and returns its errors after those of its metadata. If `old` is given,
  * unchanged values pass the schema, and their failed rules are marked as excused (ratcheting).
+ * `written` is the part that the write can change. Default: the whole object.
  */
 export type ContentCheck = (
   metadataErrors: (state: KubeObject) => readonly FieldError[],
   object: KubeObject,
   old?: KubeObject,
+  written?: 'object' | 'status',
 ) => FieldError[];
 
 /** Compiles the content validation of a schema and, with a scale subresource, of its replicas. */
@@ -38,12 +41,14 @@ export function contentCheck(
   scale: CustomResourceSubresourceScale | undefined,
 ): ContentCheck {
   const rules = new Rules(root);
-  return (metadataErrors, object, old) => {
+  return (metadataErrors, object, old, written = 'object') => {
+    const isStatus = written === 'status';
     const errors = [
       ...metadataErrors(object),
-      ...validateValue(object, root, '', old),
+      ...(isStatus ? statusErrors(root, object, old) : validateValue(object, root, '', old)),
+      // `refuseChange` forgives invalid replicas in the spec, which a write of the status keeps.
       ...(scale === undefined ? [] : replicaErrors(scale, object)),
-      ...embeddedErrors(object, root, ''),
+      ...(isStatus ? [] : embeddedErrors(object, root, '')),
       ...newDuplicates(root, object, old),
     ];
     if (!root.hasRules) return errors;
@@ -58,6 +63,21 @@ export function contentCheck(
     if (blocking.length > 0) return [...errors, invalid(ROOT_FIELD, null, UNCHECKED)];
     return [...errors, ...rules.check(object, old)];
   };
+}
+
+/**
+ * Validates the status against its own schema. A controller can then report on an object that lacks
+ * a field which the root has come to require. As upstream, a message names a field relative to the
+ * status.
+ */
+function statusErrors(root: SchemaNode, object: KubeObject, old?: KubeObject): FieldError[] {
+  const { status } = object as { status?: unknown };
+  const node = root.properties.get('status');
+  if (status === undefined || node === undefined) return [];
+  return validateValue(status, node, '', oldMember(old, 'status')).map((error) => {
+    const isOfRoot = error.field === '' || error.field === ROOT_FIELD;
+    return { ...error, field: isOfRoot ? 'status' : `status.${error.field}` };
+  });
 }
 
 /** As upstream, an object that is stored with a duplicate is not checked for any (ratcheting). */

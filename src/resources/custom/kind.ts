@@ -49,12 +49,12 @@ export function customKind(
   const selectable = selectableFields(version);
   const deprecation = deprecationOf(definition, version);
   const naming = { nameRule: 'dns-subdomain', namespaced: scope === 'Namespaced' } as const;
-  const change = (object: KubeObject, old: KubeObject): FieldError[] => {
+  const change = (object: KubeObject, old: KubeObject, written?: 'status'): FieldError[] => {
     const metadataErrors = ({ metadata }: KubeObject): FieldError[] => [
       ...validateObjectMetaUpdate(metadata, old.metadata),
       ...validateObjectMeta(metadata, naming),
     ];
-    return check()(metadataErrors, object, old);
+    return check()(metadataErrors, object, old, written);
   };
   return {
     group,
@@ -84,7 +84,7 @@ export function customKind(
     ...(hasStatus ? { prepareCreate: dropStatus } : { prepareUpdate: countAll }),
     validate: (object) => check()(({ metadata }) => validateObjectMeta(metadata, naming), object),
     validateUpdate: change,
-    validateStatusUpdate: change,
+    validateStatusUpdate: (object, old) => change(object, old, 'status'),
     ...(deprecation === undefined ? {} : { deprecated: deprecation }),
     ...(selectable === undefined ? {} : { selectableFields: selectable }),
     ...customColumns(version.additionalPrinterColumns),

@@ -107,3 +107,50 @@ custom resources:
   - "GET scenario.example.com/v1/things?labelSelector=a"
   - "DELETE scenario.example.com/v1/things/a"
   - "DELETE scenario.example.com/v1/things"
+the status of a custom resource is validated alone:
+  - "POST /apis/apiextensions.k8s.io/v1/customresourcedefinitions":
+      metadata: { name: reports.scenario.example.com }
+      spec:
+        group: scenario.example.com
+        scope: Namespaced
+        names: { kind: Report, plural: reports }
+        versions:
+          - name: v1
+            served: true
+            storage: true
+            subresources: { status: {} }
+            schema:
+              openAPIV3Schema: { type: object, x-kubernetes-preserve-unknown-fields: true }
+          - name: v2
+            served: true
+            storage: false
+            subresources: { status: {} }
+            schema:
+              openAPIV3Schema:
+                type: object
+                required: [spec, status]
+                properties:
+                  spec: { type: object }
+                  status:
+                    type: object
+                    required: [phase]
+                    maxProperties: 2
+                    x-kubernetes-validations: [{ rule: "self.phase != 'lost'" }]
+                    properties:
+                      phase: { type: string, maxLength: 8 }
+                      count: { type: integer, minimum: 1 }
+                      mode: { type: string, enum: [fast] }
+  - "AWAIT scenario.example.com/v2/reports"
+  - "POST scenario.example.com/v1/reports":
+      { apiVersion: scenario.example.com/v1, kind: Report, metadata: { name: a } }
+  - "merge scenario.example.com/v2/reports/a/status": { status: { phase: new } }
+  - "merge scenario.example.com/v2/reports/a/status": { status: { phase: lost } }
+  - "merge scenario.example.com/v2/reports/a/status": { status: { phase: null } }
+  - "merge scenario.example.com/v2/reports/a/status": { status: { phase: much too long } }
+  - "merge scenario.example.com/v2/reports/a/status": { status: { count: 0 } }
+  - "merge scenario.example.com/v2/reports/a/status": { status: { count: x } }
+  - "merge scenario.example.com/v2/reports/a/status": { status: { mode: slow } }
+  - "merge scenario.example.com/v2/reports/a/status": { status: { count: 1, mode: fast } }
+  - "merge scenario.example.com/v2/reports/a/status": { status: null }
+  - "merge scenario.example.com/v2/reports/a": { metadata: { labels: { a: b } } }
+  - "DELETE scenario.example.com/v1/reports/a"
