@@ -97,14 +97,17 @@ export function flatOfMetric(metric: MetricSpec): FlatMetric {
 export function flatOfStatus(metric: MetricStatus): FlatMetric {
   return convert(metric, (source: Source, name) => {
     const { value, averageValue, averageUtilization } = source.current ?? {};
-    // Pods metrics always have an average in v2beta1.
-    const currentAverageValue = averageValue ?? (name === 'external' ? undefined : '0');
-    return withoutUndefined({
-      ...flatIdentity(source, name),
-      currentValue: value,
-      currentAverageUtilization: averageUtilization,
-      ...(name === 'object' ? { averageValue } : { currentAverageValue }),
-    });
+    // In v2beta1 each source has its own fields, and one required quantity.
+    const [currentValue, currentAverageValue] = [value ?? '0', averageValue ?? '0'];
+    const ofResource = { currentAverageUtilization: averageUtilization, currentAverageValue };
+    const fields = {
+      resource: ofResource,
+      containerResource: ofResource,
+      pods: { currentAverageValue },
+      object: { currentValue, averageValue },
+      external: { currentValue, currentAverageValue: averageValue },
+    };
+    return withoutUndefined({ ...flatIdentity(source, name), ...fields[name] });
   });
 }
 

@@ -127,8 +127,10 @@ function toShort(autoscaler: Autoscaler): void {
   // Required in autoscaling/v1, while autoscaling/v2 omits a zero.
   status.currentReplicas ??= 0;
   const { currentMetrics = [], conditions = [] } = status;
-  const measured = currentMetrics.find(({ resource }) => resource?.name === 'cpu');
-  const percentage = measured?.resource?.current.averageUtilization;
+  const percentage = currentMetrics
+    .filter(({ type, resource }) => type === 'Resource' && resource?.name === 'cpu')
+    .map(({ resource }) => resource?.current?.averageUtilization)
+    .findLast((utilization) => utilization !== undefined);
   if (percentage !== undefined) status.currentCPUUtilizationPercentage = percentage;
   if (currentMetrics.length > 0) put(autoscaler, CURRENT_METRICS, currentMetrics.map(flatOfStatus));
   if (conditions.length > 0) put(autoscaler, CONDITIONS, conditions);
