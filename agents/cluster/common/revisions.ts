@@ -27,10 +27,6 @@ import { claimable, ownedBy } from './owner-index.ts';
 
 /** Label with the name of the revision, on pods and revisions. */
 export const REVISION_LABEL = 'controller-revision-hash';
-/** Annotation with the revision of a Deployment or ReplicaSet. */
-export const REVISION = 'deployment.kubernetes.io/revision';
-/** A ReplicaSet gets this annotation when its template becomes the current one again. */
-export const REVISION_HISTORY = 'deployment.kubernetes.io/revision-history';
 /** Maximum of name collisions before creating a revision fails. */
 const COLLISIONS_MAX = 16;
 

@@ -5,11 +5,11 @@
  */
 
 import { invariant } from '../../../src/lib/invariant.ts';
+import { REVISION } from '../../../src/resources/apps/revision-annotations.ts';
 import { compareInt64 } from '../../../src/resources/common/int64.ts';
 import type { Deployment, DeploymentStatus, ReplicaSet } from '../../common/kinds.ts';
 import { controllerReference } from '../../common/owners.ts';
 import { isComplete } from '../common/deployments.ts';
-import { REVISION } from '../common/revisions.ts';
 import {
   type Conditions,
   msToDeadline,

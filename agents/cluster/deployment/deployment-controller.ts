@@ -8,6 +8,7 @@ import { keyOf, parseKey } from '../../../src/client/keys.ts';
 import { OWN_KEY, runReconciler } from '../../../src/client/reconciler.ts';
 import type { ReconcileResult } from '../../../src/client/types.ts';
 import { messageOf } from '../../../src/lib/errors.ts';
+import { REVISION } from '../../../src/resources/apps/revision-annotations.ts';
 import { isEmptySelector, matchesLabelSelector } from '../../../src/resources/common/labels.ts';
 import type { Deployment, Pod, ReplicaSet } from '../../common/kinds.ts';
 import { byName, controllerOf, controllerReference, decideClaim } from '../../common/owners.ts';
@@ -15,7 +16,6 @@ import { deleteIfPresent, sameStatus } from '../../common/writes.ts';
 import { type ControllerContext, type ControllerDeps, controller } from '../common/controller.ts';
 import { addOwnerIndex, claimable, ownedBy } from '../common/owner-index.ts';
 import { isPodFinished } from '../common/pods.ts';
-import { REVISION } from '../common/revisions.ts';
 import { addSelectorIndex, selecting } from '../common/selector-index.ts';
 import { withFailedCreate } from './conditions.ts';
 import {

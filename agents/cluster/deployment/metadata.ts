@@ -4,10 +4,11 @@
  */
 
 import { ROLLBACK_ANNOTATION } from '../../../src/resources/apps/legacy-workloads.ts';
+import { REVISION, REVISION_HISTORY } from '../../../src/resources/apps/revision-annotations.ts';
 import { compareInt64, parseInt64 } from '../../../src/resources/common/int64.ts';
 import type { Deployment, PodTemplateSpec, ReplicaSet } from '../../common/kinds.ts';
 import { canonicalJson, sameStatus } from '../../common/writes.ts';
-import { nameHash, REVISION, REVISION_HISTORY } from '../common/revisions.ts';
+import { nameHash } from '../common/revisions.ts';
 
 const DESIRED = 'deployment.kubernetes.io/desired-replicas';
 const MAX = 'deployment.kubernetes.io/max-replicas';

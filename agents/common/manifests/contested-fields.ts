@@ -1,6 +1,7 @@
 /** Fields of manifests that would start an endless fight with one of the cluster's controllers. Pure. */
 
 import { ROLLBACK_ANNOTATION } from '../../../src/resources/apps/legacy-workloads.ts';
+import { REVISION } from '../../../src/resources/apps/revision-annotations.ts';
 import { isKubectlManifest } from '../../../src/resources/common/kubectl-managers.ts';
 import type { KubeObject } from '../../../src/resources/types.ts';
 import type { ManifestObject } from './documents.ts';
@@ -37,8 +38,10 @@ export class ContestedFields {
     const { spec } = body as Workload;
     if (spec?.replicas && wasScaled(live as Workload | undefined) && this.#isAutoscaled(object))
       delete spec.replicas;
-    if (object.kind === 'Deployment' && DEPLOYMENT_VERSION.test(object.apiVersion))
+    if (object.kind === 'Deployment' && DEPLOYMENT_VERSION.test(object.apiVersion)) {
+      dropStaleRevision(body as Workload, live as Workload | undefined);
       return dropRollback(body as Workload);
+    }
     const isJob = object.apiVersion === 'batch/v1' && object.kind === 'Job';
     if (!isJob || typeof spec?.ttlSecondsAfterFinished !== 'number') return [];
     delete spec.ttlSecondsAfterFinished;
@@ -49,6 +52,16 @@ export class ContestedFields {
     this.#autoscaled ??= scaleTargets(this.#objects);
     return this.#autoscaled.has(titleOf(object));
   }
+}
+
+/**
+ * A file from `kubectl get -o yaml` has the revision at the time of the export, which the
+ * controller corrects. Each repair would start a new generation, so the Deployment would never be
+ * seen ready. An equal revision stays, because an apply without it could remove the annotation.
+ */
+function dropStaleRevision({ metadata: { annotations } }: Workload, live?: Workload): void {
+  const current = live?.metadata.annotations?.[REVISION];
+  if (current !== undefined && annotations?.[REVISION] !== current) delete annotations?.[REVISION];
 }
 
 /** The Deployment controller removes a request for a rollback when it has answered it. */

@@ -1,8 +1,8 @@
 /** The journal's line for a change of an object; undefined if it is not worth one. Pure. */
 
-import { REVISION, REVISION_HISTORY } from '../../../agents/cluster/common/revisions.ts';
 import type { Deployment, Node, Pod, ReplicaSet } from '../../../agents/common/kinds.ts';
 import type { KindMap } from '../../client/types.ts';
+import { REVISION, REVISION_HISTORY } from '../../resources/apps/revision-annotations.ts';
 import { findCondition, isConditionTrue } from '../../resources/common/conditions.ts';
 
 type Autoscaler = KindMap['HorizontalPodAutoscaler'];

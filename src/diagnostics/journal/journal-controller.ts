@@ -2,13 +2,13 @@
 
 import { once } from 'node:events';
 import { type ControllerDeps, controller } from '../../../agents/cluster/common/controller.ts';
-import { REVISION_HISTORY } from '../../../agents/cluster/common/revisions.ts';
 import { API_SERVER } from '../../../agents/common/identity.ts';
 import { controllerOf } from '../../../agents/common/owners.ts';
 import type { Client, InformerEvent, KindMap, KindName } from '../../client/types.ts';
 import type { JournalEntry } from '../../contracts/diagnostics.ts';
 import type { Journal } from '../../contracts/journal.ts';
 import { journalSubject } from '../../contracts/journal.ts';
+import { REVISION_HISTORY } from '../../resources/apps/revision-annotations.ts';
 import type { KubeObject } from '../../resources/types.ts';
 import {
   autoscalerChange,

@@ -3,6 +3,7 @@
 import t, { type Test } from 'tap';
 import { Applier } from '../../../../agents/common/manifests/applier.ts';
 import { parseManifest } from '../../../../agents/common/manifests/documents.ts';
+import { REVISION } from '../../../../src/resources/apps/revision-annotations.ts';
 import { allKinds } from '../../../../src/resources/registry.ts';
 import { owner, startReader } from './support.ts';
 
@@ -150,4 +151,20 @@ t.test('dropped fields: rollbackTo is left out, or each repair would roll back',
     t.ok(stored);
     t.notMatch(JSON.stringify(stored), 'rollback');
   }
+});
+
+t.test("dropped fields: an exported Deployment's revision yields to the controller", async (t) => {
+  const { cluster, apply } = await setUp(t);
+  await cluster.lead('deployment');
+  const annotations = { [REVISION]: '7' };
+  const exported = { ...workload('Deployment', {}), metadata: { ...metadata, annotations } };
+  t.strictSame(await apply(exported), []);
+  await cluster.pass(100);
+  const [before] = cluster.list('Deployment', 'default');
+  t.equal(before?.metadata.annotations?.[REVISION], '1');
+
+  t.strictSame(await apply(exported), []);
+  const [after] = cluster.list('Deployment', 'default');
+  t.equal(after?.metadata.annotations?.[REVISION], '1');
+  t.equal(after?.metadata.generation, before?.metadata.generation);
 });
