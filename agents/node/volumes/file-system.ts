@@ -192,9 +192,10 @@ export function scriptOutput(
   what: string,
   script: string,
   args: readonly string[],
+  deadlineMs = DEADLINE_MS,
 ): Promise<string> {
   const input = `${FILE_CALL_FUNCTION}\n${script}`;
-  const options = { input, deadlineMs: DEADLINE_MS, env: { PATH: searchPath() }, ownGroup: true };
+  const options = { input, deadlineMs, env: { PATH: searchPath() }, ownGroup: true };
   return runCommand('sh', ['-s', ...args], options).catch((cause: Error) => {
     const output = cause.message.slice(`sh -s ${args.join(' ')}: `.length);
     throw new Error(`cannot ${what}: ${output}`, { cause });

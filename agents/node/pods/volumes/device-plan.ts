@@ -4,6 +4,8 @@
 export type DeviceState = {
   /** What blkid recognizes: a file system, or other content such as `LVM2_member`. */
   readonly type?: string | undefined;
+  /** The kind of that content: `filesystem`, `raid`, `crypto` or `other`. */
+  readonly usage?: string | undefined;
   /** The type of its partition table, such as `gpt`. */
   readonly partitionTable?: string | undefined;
   /** The mode of its file system, if that is mounted anywhere on the node. */
@@ -35,16 +37,23 @@ const refused = (why: string): DevicePlan => ({ kind: 'refused', why });
 /** A device is formatted only if it has no content that blkid knows, and a pod may write to it. */
 export function planDevice(request: DeviceRequest, state: DeviceState): DevicePlan {
   const { device, readOnly, mountOptions } = request;
-  const { type, partitionTable, mountedAs } = state;
+  const { type, usage, partitionTable, mountedAs } = state;
   const fsType = request.fsType || type || DEFAULT_TYPE;
   if (request.fsType && !/^[a-z0-9]+$/.test(request.fsType)) {
     return refused(
       `spec.local.fsType "${fsType}" is not a file system; use one such as ext4 or xfs`,
     );
   }
-  if (type === undefined && partitionTable !== undefined) {
+  // A disk that was partitioned can keep the signature of its former file system. Repairing or
+  // mounting that file system would overwrite the partitions.
+  if (partitionTable !== undefined) {
     return refused(
       `${device} has a partition table; give one of its partitions as spec.local.path`,
+    );
+  }
+  if (type !== undefined && usage !== 'filesystem') {
+    return refused(
+      `${device} holds ${type}, which is not a file system; give another device as spec.local.path`,
     );
   }
   if (type !== undefined && type !== fsType && !(fsType === 'ext4' && EXT_FAMILY.test(type))) {

@@ -12,8 +12,8 @@ import { mountAt } from './mounter.ts';
 
 /** Long enough to replay a file system's journal. */
 const MOUNT_DEADLINE_MS = 100_000;
-/** Only ends a hang: a large disk takes minutes to format or to grow. */
-const FORMAT_DEADLINE_MS = 3_600_000;
+/** Only ends a hang: a large disk takes minutes to format, check or grow. */
+const TOOL_DEADLINE_MS = 3_600_000;
 
 const PACKAGES: Readonly<Record<string, string>> = {
   ext2: 'e2fsprogs',
@@ -23,22 +23,26 @@ const PACKAGES: Readonly<Record<string, string>> = {
   btrfs: 'btrfs-progs',
 };
 
-/**
- * Prints `NAME=value` lines about the device $1. blkid exits with 2 both if it finds nothing and if
- * it cannot read the device. So a device counts as blank only if its first MiB can be read as well.
- */
+/** Prints `NAME=value` lines about the device $1. */
 const PROBE_SCRIPT = `
-set -e
-blkid --probe --match-tag TYPE --match-tag PTTYPE --output export "$1" || {
+blkid --probe --match-tag TYPE --match-tag USAGE --match-tag PTTYPE --output export "$1" || {
   [ $? = 2 ] || { echo "blkid cannot tell what $1 holds; see: wipefs $1" >&2; exit 1; }
 }
-dd if="$1" of=/dev/null bs=1M count=1 iflag=direct status=none
 echo "MOUNTED=$(findmnt --noheadings --first-only --output FS-OPTIONS --source "$1" | cut -c 1-2)"
 `;
 
+/** Reads the first 8 and the last 2 MiB of the device $1, where blkid looks for signatures. */
+const READ_ENDS_SCRIPT = `
+set -e
+bytes=$(blockdev --getsize64 "$1")
+mib=$((bytes >> 20))
+dd if="$1" of=/dev/null bs=1M count=8 iflag=direct status=none
+dd if="$1" of=/dev/null bs=1M skip=$((mib > 2 ? mib - 2 : 0)) iflag=direct status=none
+`;
+
 /**
- * Repairs what can be repaired without questions. As with the kubelet, only the exit code 4 (errors
- * remain) stops the mount: a file system may have no checker at all.
+ * Repairs what can be repaired without questions. Only an exit code with the bit 4 (errors remain)
+ * stops the mount, because a file system may have no checker at all.
  */
 const CHECK_SCRIPT = 'fsck -T -a "$1" >&2 || [ $(($? & 4)) = 0 ] || ! command -v fsck >/dev/null';
 
@@ -58,12 +62,14 @@ export async function mountDevice(
   const end = await locks.take(device, signal);
   try {
     if (await mountAt(point)) return;
-    const plan = planDevice(request, await probe(device));
+    const plan = planDevice(request, await inspect(device));
     if (plan.kind === 'refused') throw new Error(plan.why);
     signal.throwIfAborted();
     const { before, fsType, options } = plan;
     if (before === 'format') await format(device, fsType);
-    if (before === 'check') await runScript(`repair ${device}; run fsck`, CHECK_SCRIPT, [device]);
+    if (before === 'check') {
+      await scriptOutput(`repair ${device}; run fsck`, CHECK_SCRIPT, [device], TOOL_DEADLINE_MS);
+    }
     // Without --rw, mount(8) silently mounts a write-protected device read-only.
     const writable = options.includes('rw') ? ['--rw'] : [];
     const args = [...writable, '-t', fsType, '-o', options.join(','), '--', device, point];
@@ -84,12 +90,24 @@ export async function growDevice(point: string): Promise<void> {
   throw new Error(`a node can grow ext3, ext4, xfs and btrfs, but ${source} holds ${type}`);
 }
 
+/**
+ * After a single failed read, blkid gives the same answer as for a blank device. So a device counts
+ * as blank only if both of its ends can be read, and blkid then finds nothing a second time.
+ */
+async function inspect(device: string): Promise<DeviceState> {
+  const state = await probe(device);
+  if (state.type !== undefined) return state;
+  await runScript(`read ${device}`, READ_ENDS_SCRIPT, [device]);
+  return state.partitionTable === undefined ? probe(device) : state;
+}
+
 async function probe(device: string): Promise<DeviceState> {
   const output = await scriptOutput(`read ${device}`, PROBE_SCRIPT, [device]);
   const field = (name: string) => new RegExp(`^${name}=(.+)$`, 'm').exec(output)?.[1];
   const mode = field('MOUNTED');
   return {
     type: field('TYPE'),
+    usage: field('USAGE'),
     partitionTable: field('PTTYPE'),
     mountedAs: mode === 'ro' || mode === 'rw' ? mode : undefined,
   };
@@ -104,5 +122,5 @@ function format(device: string, fsType: string): Promise<void> {
 async function runTool(program: string, fsType: string, args: readonly string[]): Promise<void> {
   const from = PACKAGES[fsType];
   const path = findProgram({ program, ...(from && { package: from }) });
-  await runCommand(path, args, { deadlineMs: FORMAT_DEADLINE_MS });
+  await runCommand(path, args, { deadlineMs: TOOL_DEADLINE_MS });
 }

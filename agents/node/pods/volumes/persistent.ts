@@ -18,7 +18,7 @@ import type { CsiVolumes } from './csi/csi-volumes.ts';
 import type { FileWork, FsGroup, UserFiles } from './file-work.ts';
 import type { Holders } from './holders.ts';
 import type { LocalExpansion } from './local-expansion.ts';
-import { type Mounter, removeMountPoints } from './mounter.ts';
+import { type Mounter, namesIn, removeMountPoints } from './mounter.ts';
 import { mountedAt, notProcessed, type Outcome, setUpFailed } from './outcome.ts';
 import type { ReplicatedVolumes } from './replicated.ts';
 
@@ -38,7 +38,8 @@ type ClaimedUse = {
   readonly pod: Pod;
   readonly volume: Volume;
   readonly persistent: PersistentVolume;
-  readonly readOnly: boolean;
+  /** The group that the files of a local volume get. */
+  readonly fsGroup: FsGroup | undefined;
 };
 
 /** The subdirectories for the mounts of shares and of devices. */
@@ -93,8 +94,11 @@ export class PersistentVolumes {
     }
     const users = this.#users.get(name) ?? new Set();
     this.#users.set(name, users.add(pod.metadata.uid ?? ''));
+    // Only the first pod on the node applies its fsGroup. This is decided before any wait, or two
+    // pods that start together would each leave it to the other.
+    const fsGroup = readOnly || this.#isUsedByOthers(name, pod) ? undefined : fsGroupOf(pod);
     try {
-      const use = { pod, volume, persistent, readOnly };
+      const use = { pod, volume, persistent, fsGroup };
       const devicePoint = await this.#mountIfDevice(use, signal);
       const path = devicePoint ?? (await this.#mount(use, signal));
       const isOnlyRead = this.#isOnlyRead(pod, volume);
@@ -115,6 +119,11 @@ export class PersistentVolumes {
   async setUpNfs(pod: Pod, volume: Volume, nfs: Nfs, signal: AbortSignal): Promise<Outcome> {
     const path = await this.#mountNfs(pod, volume.name, { nfs, options: [], signal });
     return mountedAt(path, { readOnly: nfs.readOnly === true });
+  }
+
+  /** The uids of pods that have a mount point for a share or device. */
+  async uids(): Promise<readonly string[]> {
+    return (await Promise.all(MOUNT_KINDS.map((kind) => namesIn(join(this.#root, kind))))).flat();
   }
 
   /** Unmounts the shares and devices of a pod. Idempotent. */
@@ -256,12 +265,9 @@ export class PersistentVolumes {
     return work.path;
   }
 
-  /** Checks the directory of a local volume. Only the first pod on the node applies its fsGroup. */
+  /** Checks the directory of a local volume, and applies fsGroup. */
   #prepareDirectory(path: string, use: ClaimedUse, signal: AbortSignal): Promise<string> {
-    const { pod, persistent, readOnly } = use;
-    const keepsGroup = readOnly || this.#isUsedByOthers(persistent.metadata.name, pod);
-    const group = keepsGroup ? undefined : fsGroupOf(pod);
-    return this.#checkPath({ kind: 'local-volume', path, group }, signal);
+    return this.#checkPath({ kind: 'local-volume', path, group: use.fsGroup }, signal);
   }
 
   async #mountNfs(

@@ -255,6 +255,7 @@ export class VolumeManager {
   async uids(): Promise<readonly string[]> {
     const all = [
       this.#subPaths.uids(),
+      this.#persistent.uids(),
       this.#holders.uids(),
       this.#view?.uids() ?? [],
       namesIn(this.#memory()),

@@ -6,6 +6,7 @@ import t, { type Test } from 'tap';
 import type { PersistentVolume, Pod } from '../../../../../agents/common/kinds.ts';
 import { mountAt, systemMounter } from '../../../../../agents/node/pods/volumes/mounter.ts';
 import { runCommand } from '../../../../../src/lib/linux/command.ts';
+import { findProgram } from '../../../../../src/lib/linux/find-program.ts';
 import { readMounts } from '../../../../../src/lib/linux/mounts.ts';
 import { loopDevice } from '../support/loop-device.ts';
 import { pod } from '../support/records.ts';
@@ -48,6 +49,19 @@ const mountsOf = async (device: string) =>
 const optionsAt = async (point: string) =>
   (await runCommand('findmnt', ['-no', 'OPTIONS', point])).trim().split(',');
 const digestOf = (device: string) => runCommand('sha1sum', [device]);
+/** Writes the signature of an empty DOS partition table to the device $0. */
+const ADD_TABLE = String.raw`printf '\125\252' | dd of=$0 bs=1 seek=510 conv=fsync`;
+
+/** Until the test ends, the shell command `first` runs before each call of `program`. */
+async function intercept(t: Test, program: string, first: string): Promise<void> {
+  const [folder, { PATH }] = [await directory(), process.env];
+  const script = `#!/bin/sh\n${first}\nexec ${findProgram({ program })} "$@"\n`;
+  await writeFile(join(folder, program), script, { mode: 0o755 });
+  process.env['PATH'] = `${folder}:${PATH}`;
+  t.teardown(() => {
+    process.env['PATH'] = PATH;
+  });
+}
 
 t.test(
   'a blank device is formatted once, shared by pods, and released with the last',
@@ -61,6 +75,7 @@ t.test(
     await writeFile(join(a, 'file'), 'kept');
     t.equal(await readFile(join(b, 'file'), 'utf8'), 'kept');
     t.equal((await mountAt(a))?.type, 'ext4');
+    t.equal((await stat(a)).gid, 1234, 'the first pod applies its fsGroup');
     t.match((await optionsAt(a)).join(), /noexec,noatime/);
 
     const restarted = await nodeWith(t, spec, node.home);
@@ -90,13 +105,10 @@ t.test('fsType chooses the format, and without it any file system is mounted', a
 t.test('a device with other content is refused, and stays as it is', async (t) => {
   const cases: [prepare: string, fsType: string | undefined, message: RegExp][] = [
     ['mkfs.ext4 -q $0', 'xfs', /holds ext4, but spec.local.fsType is xfs/],
-    ['mkswap -q $0', 'ext4', /holds swap, but/],
-    ['mkswap -q $0', undefined, /mount .* -t swap/],
-    [
-      String.raw`printf '\125\252' | dd of=$0 bs=1 seek=510 conv=fsync`,
-      undefined,
-      /has a partition table/,
-    ],
+    ['mkswap -q $0', 'ext4', /holds swap, which is not a file system/],
+    ['mkswap -q $0', undefined, /holds swap, which is not a file system/],
+    [ADD_TABLE, undefined, /has a partition table/],
+    [`mkfs.ext4 -q $0 && ${ADD_TABLE}`, undefined, /has a partition table/],
     ['true', '../x', /spec.local.fsType "..\/x" is not a file system/],
     ['true', 'nofs', /the program "mkfs.nofs" is missing/],
   ];
@@ -119,6 +131,40 @@ t.test('a device that cannot be read does not count as blank', async (t) => {
   await runCommand('xfs_io', ['-x', '-c', 'shutdown', folder]);
   const node = await nodeWith(t, { local: { path: device } });
   t.match(await node.refusal('a'), new RegExp(`cannot read ${device}`));
+});
+
+t.test('a read error that blkid reports as a blank device formats nothing', async (t) => {
+  const { device } = await loopDevice(t, 32);
+  const node = await nodeWith(t, { local: { path: device } });
+  await writeFile(join(await node.mount('a'), 'file'), 'kept');
+  await node.volumes.tearDown('a');
+
+  await t.test('a bad sector near the end', async (t) => {
+    await intercept(t, 'blkid', 'exit 2');
+    await intercept(t, 'dd', 'case "$*" in *skip=30*) exit 1; esac');
+    t.match(await node.refusal('b'), `cannot read ${device}`);
+  });
+  await t.test('an error that passes', async (t) => {
+    await intercept(t, 'blkid', 'mkdir "$0.failed" && exit 2');
+    t.equal(await readFile(join(await node.mount('c'), 'file'), 'utf8'), 'kept');
+  });
+});
+
+t.test('a device with two signatures is not formatted', async (t) => {
+  const { device } = await loopDevice(t, 8);
+  await intercept(t, 'blkid', 'exit 8');
+  const node = await nodeWith(t, { local: { path: device } });
+  t.match(await node.refusal('a'), /blkid cannot tell what/);
+});
+
+t.test('the cleanup of orphans finds a pod that has only a device mounted', async (t) => {
+  const spec = { local: { path: (await loopDevice(t, 8)).device } };
+  const node = await nodeWith(t, spec);
+  await node.mount('a');
+  const { volumes } = await nodeWith(t, spec, node.home);
+  t.same(await volumes.uids(), ['a']);
+  await volumes.tearDown('a');
+  t.same(await volumes.uids(), []);
 });
 
 t.test('readers never format or write, and a writer waits for them', async (t) => {
@@ -144,6 +190,13 @@ t.test('a file system with errors that fsck cannot repair is not mounted', async
   const node = await nodeWith(t, { local: { path: device } });
   t.match(await node.refusal('a'), /cannot repair .*RUN fsck MANUALLY/s);
   t.same(await mountsOf(device), []);
+});
+
+t.test('of two pods that start together, the first applies its fsGroup', async (t) => {
+  const path = await directory();
+  const node = await nodeWith(t, { local: { path } });
+  await Promise.all([node.mount('a', { fsGroup: 1234 }), node.mount('b', { fsGroup: 4321 })]);
+  t.equal((await stat(path)).gid, 1234);
 });
 
 t.test('fsGroup applies to a directory behind a symlink', async (t) => {
