@@ -30,7 +30,6 @@ import { BookmarkSchedule } from './bookmarks.ts';
 import { createObject } from './create.ts';
 import { deleteCollection, deleteObject } from './delete.ts';
 import { createEviction } from './eviction.ts';
-import { finalizeNamespace } from './finalize.ts';
 import { getComputed, getObject, listComputed } from './get.ts';
 import { kindLookups } from './kind-lookups.ts';
 import { listObjects } from './list.ts';
@@ -132,14 +131,8 @@ async function create(request: VerbRequest, body: unknown) {
 }
 
 async function update(request: VerbRequest, body: unknown) {
-  switch (request.target.subresource) {
-    case 'scale':
-      return updateScale(request, body);
-    case 'finalize':
-      return finalizeNamespace(request, body);
-    default:
-      return updateObject(request, body);
-  }
+  if (request.target.subresource === 'scale') return updateScale(request, body);
+  return updateObject(request, body);
 }
 
 async function patch(request: VerbRequest, document: Patch) {

@@ -119,7 +119,7 @@ export function plannerFor(
 }
 
 /** resourceVersion and uid of the client's object, if given, must equal the stored ones. */
-export function checkPreconditions(target: Target, object: KubeObject, old: KubeObject): void {
+function checkPreconditions(target: Target, object: KubeObject, old: KubeObject): void {
   const { name } = old.metadata;
   const subject = subjectOf(target);
   const { uid = '', resourceVersion = '' } = object.metadata;
@@ -257,7 +257,8 @@ async function planPart(
   carryGeneration(target.kind, object, old);
   await track(object);
   await refuseChange(request, part.validate, { object, old });
-  return planAfterValidation({ ...admission, object });
+  const plan = await planAfterValidation({ ...admission, object });
+  return { ...plan, removes: isRemovable(target.kind, object) };
 }
 
 type UpdateRequest = Omit<AdmissionRequest, 'object'>;
@@ -281,7 +282,7 @@ async function mutatePart(
 }
 
 /** Admits the request, and returns the plan to write its object. */
-export async function planAfterValidation(request: AdmissionRequest): Promise<Plan> {
+async function planAfterValidation(request: AdmissionRequest): Promise<Plan> {
   await runValidatingPluginsOfSubresource(request);
   const { object, checks, operations } = request;
   return { object, checks, operations };

@@ -1,7 +1,7 @@
 /** Namespaces. A deleted one stays Terminating until its finalizer is removed. */
 
 import { AGE_COLUMN, ageCell, column, NAME_COLUMN } from '../common/columns.ts';
-import { declareKind, PLAIN, validatorsOf } from '../common/declare-kind.ts';
+import { declareKind, PLAIN, takeMetadata, validatorsOf } from '../common/declare-kind.ts';
 import { invalid } from '../common/field-errors.ts';
 import { validateFinalizerDomain } from '../common/metadata-validation.ts';
 import { labelKeyProblems } from '../common/names-validation.ts';
@@ -23,7 +23,14 @@ export const namespaceKind = declareKind<Namespace>({
   namespaced: false,
   schema: 'io.k8s.api.core.v1.Namespace',
   hasStatus: true,
-  subresources: [{ name: 'finalize', kind: 'Namespace', verbs: ['update'] }],
+  subresources: [
+    {
+      name: 'finalize',
+      kind: 'Namespace',
+      verbs: ['update'],
+      part: { take: takeFinalizers, validate: validateFinalizers },
+    },
+  ],
   deletedSingly: true,
   nameRule: 'dns-label',
   defaults: (namespace) => {
@@ -68,8 +75,15 @@ function validateNamespace(namespace: Namespace): FieldError[] {
   );
 }
 
+/** The finalize subresource replaces `spec.finalizers`, and the metadata that clients may write. */
+function takeFinalizers(namespace: Namespace, given: Namespace): void {
+  takeMetadata(namespace.metadata, given.metadata);
+  const finalizers = [...(given.spec?.finalizers ?? [])];
+  namespace.spec = finalizers.length > 0 ? { finalizers } : {};
+}
+
 /** As `validateNamespace`, for the finalize subresource. */
-export function validateNamespaceFinalizers(namespace: Namespace, old: Namespace): FieldError[] {
+function validateFinalizers(namespace: Namespace, old: Namespace): FieldError[] {
   const { nameRule, namespaced } = namespaceKind;
   const ofMetadata = validatorsOf<Namespace>({ nameRule, namespaced }).validateUpdate(
     namespace,

@@ -1,4 +1,4 @@
-/** Admission webhooks for subresources: attach, status, scale, binding and eviction. */
+/** Admission webhooks for subresources: attach, status, finalize, scale, binding and eviction. */
 
 import t from 'tap';
 import {
@@ -101,6 +101,20 @@ t.test('webhooks: changes to a status are stored, changes to the spec are not', 
   t.match(status, { phase: 'Running', message: 'seen' });
   t.equal(spec.containers[0].image, 'x');
   t.same(metadata.labels, { seen: 'yes' }, 'as a client may write them there');
+});
+
+t.test("webhooks: can change a write to a namespace's finalize", async (t) => {
+  const { server, hook } = await started(t, {
+    keep: () => patch({ op: 'add', path: '/metadata/labels/kept', value: 'yes' }),
+  });
+  const metadata = { name: 'team' };
+  await server.create('/api/v1/namespaces', { metadata });
+  await configure(server, MUTATING, 'a', hook('keep', { rules: [rule('namespaces/finalize')] }));
+  const body = { metadata, spec: { finalizers: ['example.com/a'] } };
+  await server.ask('/api/v1/namespaces/team/finalize', { method: 'PUT', body });
+  const stored = (await server.ask('/api/v1/namespaces/team')).body;
+  t.same(stored.spec, body.spec);
+  t.equal(stored.metadata.labels.kept, 'yes');
 });
 
 t.test('webhooks: get a Scale, Binding and Eviction as such', async (t) => {
