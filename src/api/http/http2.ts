@@ -65,6 +65,8 @@ export class Http2Connections {
     const session = performServerHandshake(socket, {
       maxSessionMemory: SESSION_MEMORY_MAX,
       maxSessionRejectedStreams: REJECTED_STREAMS_MAX,
+      // `allowPauses` sends a ping at the end of a stream, and Node drops pings beyond this limit.
+      maxOutstandingPings: STREAMS_MAX,
       maxHeaderListPairs: HEADERS_MAX,
       settings: {
         maxConcurrentStreams: STREAMS_MAX,

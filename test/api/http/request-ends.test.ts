@@ -160,6 +160,18 @@ t.test('http2: the TCP user timeout returns after the last log of a connection',
   t.same(timeouts(), [UNACKNOWLEDGED_MS]);
 });
 
+t.test('http2: of many logs that end at once, each is followed by a ping', async (t) => {
+  const pod = await scriptedPod(t, 'local');
+  const { open, session } = clientOf(t, pod.server);
+  const log = { method: 'GET', path: `${POD}/log`, headers: {} };
+  const logs = await Promise.all(Array.from({ length: 20 }, () => open(log)));
+  let pings = 0;
+  session.on('ping', () => pings++);
+  for (const one of logs) one.close(constants.NGHTTP2_CANCEL);
+  await roundTrips(session);
+  t.equal(pings, logs.length);
+});
+
 t.test('HTTP/1.1: the TCP user timeout returns with the request after a log', async (t) => {
   const pod = await scriptedPod(t, 'local');
   const started = collect<{ socket: Socket }>(t, 'http.server.request.start');
