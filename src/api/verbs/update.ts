@@ -238,7 +238,10 @@ function withStatusOf(kind: ResourceKind, old: KubeObject, given: KubeObject): K
   return object;
 }
 
-/** The stored object with the part of `given` that the subresource writes. */
+/**
+ * The stored object with the part of `given` that the subresource writes. A part that includes
+ * finalizers (finalize, approval) can remove the object.
+ */
 async function planPart(
   request: VerbRequest,
   { object: given, old, now, track }: Step,
@@ -288,7 +291,7 @@ async function planAfterValidation(request: AdmissionRequest): Promise<Plan> {
   return { object, checks, operations };
 }
 
-/** The part of the object that the target's subresource reads and writes, if it is one. */
+/** The part of the object that the target's subresource writes, if it is one. */
 export function writtenPart({ kind, subresource }: Target): WrittenPart | undefined {
   return kind.subresources.find(({ name }) => name === subresource)?.part;
 }

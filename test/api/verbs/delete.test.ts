@@ -1,5 +1,6 @@
 import t from 'tap';
 import type { DeleteOptions } from '../../../src/api/types.ts';
+import { REQUEST } from '../http/samples.ts';
 import { configMap, failing, type Harness, NOW_ISO, names, parse, pod, setUp } from './harness.ts';
 
 async function scheduledPod(harness: Harness, name: string, seconds = 30) {
@@ -196,6 +197,24 @@ t.test('finalize: a namespace accepts further finalizers, and releases them', as
     t.strictSame((await get('namespaces', undefined, 'held')).spec.finalizers, finalizers);
   }
 });
+
+t.test(
+  'delete: a write to approval that drops the last finalizer removes the object',
+  async (t) => {
+    const { create, get, verbs, context, target } = await setUp();
+    const resource = 'certificates.k8s.io/certificatesigningrequests';
+    const request = Buffer.from(REQUEST).toString('base64');
+    const spec = { request, signerName: 'example.com/a', usages: ['client auth'] };
+    const metadata = { name: 'held', finalizers: ['example.com/held'] };
+    await create(resource, undefined, { metadata, spec });
+    await verbs.delete(context(), target(resource, undefined, 'held'), {});
+    const approval = target(resource, undefined, 'held', 'approval');
+    await verbs.update(context(), approval, { metadata, spec });
+    t.ok((await get(resource, undefined, 'held')).metadata.deletionTimestamp);
+    await verbs.update(context(), approval, { metadata: { name: 'held' }, spec });
+    t.match(await failing(get(resource, undefined, 'held')), { code: 404 });
+  },
+);
 
 t.test('delete: system namespaces cannot be deleted', async (t) => {
   const harness = await setUp();
