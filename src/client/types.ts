@@ -86,8 +86,8 @@ export interface Client {
    */
   evict(pod: ObjectKey, uid: string): Promise<void>;
   /**
-   * PUT to namespaces/finalize: replaces spec.finalizers; without finalizers the namespace is
-   * removed.
+   * PUT to namespaces/finalize: replaces spec.finalizers and the metadata that clients may write.
+   * A terminating namespace without finalizers is removed.
    */
   finalize(namespace: KindMap['Namespace']): Promise<void>;
   /** POST to serviceaccounts/token: issues a token for the account, optionally bound to a pod. */

@@ -238,7 +238,7 @@ export type ResourceKind<T extends KubeObject = KubeObject> = Validators<T> & {
     readonly version?: string;
     readonly kind: string;
     readonly verbs: readonly string[];
-    /** Set if the subresource reads and writes a part of the object. */
+    /** Set if the subresource writes a part of the object. */
     readonly part?: WrittenPart<T>;
   }[];
   /** An update must carry a resourceVersion. Default: false. */
