@@ -1,6 +1,6 @@
 /** The command of `skein sandbox run`, whose processes end with the sandbox. */
 
-import { spawn } from 'node:child_process';
+import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { constants } from 'node:os';
 import { isatty } from 'node:tty';
@@ -40,11 +40,13 @@ export async function runWithKubeconfig(
   const janitor = startJanitor(KILL_MARKED, kubeconfig);
   try {
     const env = { ...process.env, KUBECONFIG: kubeconfig, [MARK]: kubeconfig };
-    const child = spawn(program, args, { env, stdio: 'inherit' });
     // Do not forward SIGINT on a terminal, which sends Ctrl-C to the child too. Many programs skip
     // their cleanup at a second SIGINT.
     const passed = ENDINGS.filter((name) => name !== 'SIGINT' || !isatty(0));
-    for (const name of passed) process.on(name, () => child.kill(name));
+    // Listen first, because a signal for the command may arrive before spawn returns.
+    let child: ChildProcess | undefined;
+    for (const name of passed) process.on(name, () => child?.kill(name));
+    child = spawn(program, args, { env, stdio: 'inherit' });
     const [code, killer] = await once(child, 'exit');
     return (code as number | null) ?? codeOf(killer as NodeJS.Signals);
   } catch (cause) {
