@@ -328,7 +328,8 @@ the warnings of a policy's type check are validated:
       metadata: { name: a }
       spec:
         matchConstraints:
-          resourceRules: [{ apiGroups: [a], apiVersions: [v1], operations: [CREATE], resources: [a] }]
+          resourceRules:
+            - { apiGroups: [a], apiVersions: [v1], operations: [CREATE], resources: [a] }
         validations: [{ expression: "true" }]
   - merge /apis/admissionregistration.k8s.io/v1/validatingadmissionpolicies/a/status:
       status: { typeChecking: { expressionWarnings: [{ fieldRef: " " }] } }
@@ -352,7 +353,8 @@ an apply replaces items with the same key, and merges into neither:
   - POST podtemplates:
       metadata: { name: a }
       template:
-        spec: { containers: [{ name: a, image: a, env: [{ name: A, value: a }, { name: A, value: b }] }] }
+        spec:
+          containers: [{ name: a, image: a, env: [{ name: A, value: a }, { name: A, value: b }] }]
   - apply podtemplates/a?fieldManager=one&force=true:
       apiVersion: v1
       kind: PodTemplate
