@@ -4,10 +4,11 @@ import { access, constants, open, readFile, readlink, stat, writeFile } from 'no
 import { basename, join } from 'node:path';
 import { runCommand } from '../../../src/lib/linux/command.ts';
 import { deviceNumber } from '../../../src/lib/linux/device-number.ts';
-import { FILE_CALL_FUNCTION, fileCall } from '../../../src/lib/linux/file-call.ts';
+import { fileCall } from '../../../src/lib/linux/file-call.ts';
 import { findProgram, searchPath } from '../../../src/lib/linux/find-program.ts';
 import { readMounts } from '../../../src/lib/linux/mounts.ts';
 import type { FileSystemType } from '../../../src/resources/storage/replicated/replicated-volume.ts';
+import { DISK_DEADLINE_MS, runScript } from '../common/disk-script.ts';
 import {
   BLOCK_BYTES,
   EXT4_FEATURES,
@@ -26,7 +27,6 @@ export type FileSystem = {
   readonly mountOptions?: readonly string[] | undefined;
 };
 
-const DEADLINE_MS = 600_000;
 const CAP_SYS_RESOURCE = 24;
 
 /**
@@ -98,7 +98,7 @@ export async function allocate(image: string, sizeBytes: number): Promise<void> 
 /** Makes a file system in a new image, durably. Rejects unless every supported node can use it. */
 export async function makeFileSystem(image: string, fsType: FileSystemType): Promise<void> {
   const mkfs = MKFS[fsType];
-  const [program, options] = [findProgram(mkfs), { deadlineMs: DEADLINE_MS }];
+  const [program, options] = [findProgram(mkfs), { deadlineMs: DISK_DEADLINE_MS }];
   const features =
     fsType === 'xfs'
       ? xfsFeatureArgs(await outputOf(program))
@@ -167,39 +167,12 @@ export async function growFileSystem(fileSystem: FileSystem, sizeBytes: number):
     file_call syncfs "$3"`;
   const device = (await deviceAt(mountPoint)) ?? '';
   await runScript('grow the file system', script, [image, device, mountPoint, String(sizeBytes)]);
-  const options = { deadlineMs: DEADLINE_MS, env: { PATH: searchPath(), LC_ALL: 'C' } };
+  const options = { deadlineMs: DISK_DEADLINE_MS, env: { PATH: searchPath(), LC_ALL: 'C' } };
   const output = await (fsType === 'xfs'
     ? runCommand('xfs_growfs', ['-n', mountPoint], options)
     : runCommand('dumpe2fs', ['-h', device], options));
   const why = whyTooSmall(parseGeometry(output), sizeBytes);
   if (why !== undefined) throw new Error(`the file system has not grown: ${why}`);
-}
-
-/**
- * Runs a shell script, which may use `file_call`. The script is passed on standard input, so that
- * an error message quotes only the failed program, not the whole script.
- */
-export async function runScript(
-  what: string,
-  input: string,
-  args: readonly string[],
-): Promise<void> {
-  await scriptOutput(what, input, args);
-}
-
-/** As `runScript`, and resolves with what the script prints. */
-export function scriptOutput(
-  what: string,
-  script: string,
-  args: readonly string[],
-  deadlineMs = DEADLINE_MS,
-): Promise<string> {
-  const input = `${FILE_CALL_FUNCTION}\n${script}`;
-  const options = { input, deadlineMs, env: { PATH: searchPath() }, ownGroup: true };
-  return runCommand('sh', ['-s', ...args], options).catch((cause: Error) => {
-    const output = cause.message.slice(`sh -s ${args.join(' ')}: `.length);
-    throw new Error(`cannot ${what}: ${output}`, { cause });
-  });
 }
 
 /** All that a program prints, however it ends. Without arguments that is its usage. */

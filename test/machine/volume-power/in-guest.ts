@@ -9,7 +9,8 @@
  */
 
 import { open, readFile } from 'node:fs/promises';
-import { allocate, makeFileSystem, runScript } from '../../../agents/node/volumes/file-system.ts';
+import { runScript } from '../../../agents/node/common/disk-script.ts';
+import { allocate, makeFileSystem } from '../../../agents/node/volumes/file-system.ts';
 import { ReceiverDaemon } from '../../../src/features/volumes/node/receiver.ts';
 import type { VolumePaths } from '../../../src/features/volumes/node/run-files.ts';
 import { Session } from '../../../src/features/volumes/node/session.ts';

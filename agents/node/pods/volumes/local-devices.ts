@@ -6,7 +6,7 @@
 import { KeyedMutex } from '../../../../src/lib/keyed-mutex.ts';
 import { runCommand } from '../../../../src/lib/linux/command.ts';
 import { findProgram } from '../../../../src/lib/linux/find-program.ts';
-import { runScript, scriptOutput } from '../../volumes/file-system.ts';
+import { runScript, scriptOutput } from '../../common/disk-script.ts';
 import { type DeviceRequest, type DeviceState, planDevice } from './device-plan.ts';
 import { mountAt } from './mounter.ts';
 

@@ -1,7 +1,7 @@
 /** QEMU's backup job, which copies the marked chunks as they were at its start while writes go on. */
 
 import { setTimeout as delay } from 'node:timers/promises';
-import { runScript } from '../../../../agents/node/volumes/file-system.ts';
+import { runScript } from '../../../../agents/node/common/disk-script.ts';
 import { nbdExport } from './block-graph.ts';
 import { CHUNK_BYTES } from './digest-format.ts';
 import type { Chunks } from './digests.ts';

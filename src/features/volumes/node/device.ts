@@ -5,12 +5,8 @@
 
 import { readdirSync, readFileSync } from 'node:fs';
 import { setTimeout as delay } from 'node:timers/promises';
-import {
-  growFileSystem,
-  mountFileSystem,
-  runScript,
-  scriptOutput,
-} from '../../../../agents/node/volumes/file-system.ts';
+import { runScript, scriptOutput } from '../../../../agents/node/common/disk-script.ts';
+import { growFileSystem, mountFileSystem } from '../../../../agents/node/volumes/file-system.ts';
 import { readMounts } from '../../../lib/linux/mounts.ts';
 import type {
   Generation,

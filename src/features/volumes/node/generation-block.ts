@@ -7,7 +7,7 @@
 import { randomUUID } from 'node:crypto';
 import { readFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import { scriptOutput } from '../../../../agents/node/volumes/file-system.ts';
+import { scriptOutput } from '../../../../agents/node/common/disk-script.ts';
 import { GENERATION_BYTES } from '../../../resources/storage/replicated/limits.ts';
 import type {
   Generation,

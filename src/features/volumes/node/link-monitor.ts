@@ -5,7 +5,7 @@
  */
 
 import { connect } from 'node:net';
-import { runScript } from '../../../../agents/node/volumes/file-system.ts';
+import { runScript } from '../../../../agents/node/common/disk-script.ts';
 import { withDeadline } from '../../../lib/async.ts';
 import type { Clock } from '../../../lib/clock.ts';
 import type { Logger } from '../../../lib/logger.ts';

@@ -3,7 +3,8 @@
 import { existsSync } from 'node:fs';
 import { rename, rm, stat } from 'node:fs/promises';
 import { join } from 'node:path';
-import { allocate, runScript } from '../../../../agents/node/volumes/file-system.ts';
+import { runScript } from '../../../../agents/node/common/disk-script.ts';
+import { allocate } from '../../../../agents/node/volumes/file-system.ts';
 import { KeyedMutex } from '../../../lib/keyed-mutex.ts';
 import { exists } from '../../../lib/missing-files.ts';
 import type {

@@ -1,7 +1,7 @@
 /** Proves that a copy can be mounted, before its node opens the volume and others depend on it. */
 
 import { dirname } from 'node:path';
-import { runScript } from '../../../../agents/node/volumes/file-system.ts';
+import { runScript } from '../../../../agents/node/common/disk-script.ts';
 import type { FileSystemType } from '../../../resources/storage/replicated/replicated-volume.ts';
 
 export type Trial = {

@@ -5,7 +5,7 @@
 
 import { statfs } from 'node:fs/promises';
 import { join } from 'node:path';
-import { runScript, scriptOutput } from '../../../../agents/node/volumes/file-system.ts';
+import { runScript, scriptOutput } from '../../../../agents/node/common/disk-script.ts';
 
 /**
  * The slowest flush with which a session writes through. It is about the time that one request to
