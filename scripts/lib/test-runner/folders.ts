@@ -96,6 +96,7 @@ export const FOLDERS: Readonly<Record<string, readonly string[]>> = {
   ],
   'agents/node/image-folder/': labs('housekeeping'),
   'agents/node/common/': [...SERVICES, ...labs('ingress')],
+  'agents/node/common/disk-script.ts': VOLUMES,
   'agents/node/dns/': SERVICES,
   'agents/node/ingress/': labs('ingress'),
   'agents/common/manifests/': labs('fleet-bundles', 'site', 'unattended'),
