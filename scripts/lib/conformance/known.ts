@@ -23,4 +23,8 @@ export const KNOWN_DIFFERENCES: readonly KnownDifference[] = [
     specs: /NodePort and HealthCheckNodePort correctly when ExternalTrafficPolicy changes/,
     reason: "a node that calls its own node port reaches other nodes' pods from its tunnel address",
   },
+  {
+    specs: /Invariant Metrics should enable checking invariant metrics/,
+    reason: 'Skein has no counters that compare the two validators of kube-apiserver',
+  },
 ];

@@ -43,16 +43,34 @@ export function parseReport(text: string): SuiteReport {
   const suites = JSON.parse(text) as readonly GinkgoSuite[];
   const nodes = suites.flatMap((suite) => suite.SpecReports ?? []).filter(wasStarted);
   const failedHooks = nodes.filter((node) => !isSpec(node) && outcomeOf(node) === 'failed');
+  const specs = nodes.filter(isSpec);
+  const ownerless = failedHooks.filter((hook) => !specs.some((spec) => isCheckOf(spec, hook)));
   return {
-    results: nodes.filter(isSpec).map(resultOf),
+    results: specs.map((spec) => {
+      const check = failedHooks.find((hook) => isCheckOf(spec, hook));
+      return check
+        ? { ...resultOf(spec), outcome: 'failed', reason: reasonOf(check) }
+        : resultOf(spec);
+    }),
     problems: [
       ...suites.flatMap((suite) => suite.SpecialSuiteFailureReasons ?? []),
-      ...failedHooks.map((hook) => `${hook.LeafNodeType}: ${reasonOf(hook)}`),
+      ...ownerless.map((hook) => `${hook.LeafNodeType}: ${reasonOf(hook)}`),
     ],
   };
 }
 
 const isSpec = ({ LeafNodeType }: GinkgoSpec): boolean => LeafNodeType === 'It';
+
+/**
+ * Some specs are empty, and only turn on a check that runs after the suite. Such a check has the
+ * name of its spec's group.
+ */
+function isCheckOf(spec: GinkgoSpec, hook: GinkgoSpec): boolean {
+  const group = spec.ContainerHierarchyTexts?.join(' ')
+    .trim()
+    .replace(/^\[sig-[\w-]+\] /, '');
+  return hook.LeafNodeType === 'ReportAfterSuite' && hook.LeafNodeText === group;
+}
 
 /**
  * Ginkgo also reports a spec as skipped if a filter left it out, or if the run ended before its

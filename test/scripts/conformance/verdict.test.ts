@@ -74,3 +74,16 @@ t.test('conformance: a failure outside the specs fails the run', async (t) => {
     text: 'THE RUN FAILED: Interrupted by User',
   });
 });
+
+t.test('conformance: a check after the suite decides the spec that turned it on', async (t) => {
+  const check = { text: 'Job', type: 'ReportAfterSuite', state: 'failed', message: 'no metric' };
+  t.match(judge([{ text: 'differs' }, check], 1), { isAsKnown: true, text: '0 passed, 1 failed' });
+  t.match(judge([{ text: 'turns on a check' }, check], 1), {
+    isAsKnown: false,
+    text: 'FAILED [sig-apps] Job turns on a check\n  no metric\n\n0 passed, 1 failed',
+  });
+  t.match(judge([{ text: 'runs' }, { ...check, text: 'Logs' }], 1), {
+    isAsKnown: false,
+    text: 'THE RUN FAILED: ReportAfterSuite: no metric\n\n1 passed, 0 failed',
+  });
+});
