@@ -6,6 +6,7 @@ import { join } from 'node:path';
 import { LOOP_HANG_CPU_MS, longStalls } from '../src/lab/access.ts';
 import { LabCluster, labDown, labLoadImage, labUp, readState } from '../src/lab/index.ts';
 import { messageOf } from '../src/lib/errors.ts';
+import { runCommand } from '../src/lib/linux/command.ts';
 import { HELP, parseRequest, type RunRequest } from './lib/conformance/arguments.ts';
 import { logOf, runGinkgo } from './lib/conformance/ginkgo.ts';
 import { KNOWN_DIFFERENCES } from './lib/conformance/known.ts';
@@ -43,9 +44,28 @@ async function listSpecs(request: RunRequest, signal: AbortSignal): Promise<stri
   return results.map(({ name }) => name).sort();
 }
 
+/** Puts each node into a zone of its own, because the specs of routing by zone need three zones. */
+async function labelZones(
+  kubectl: string,
+  kubeconfig: string,
+  hosts: readonly string[],
+): Promise<void> {
+  for (const host of hosts) {
+    const label = `topology.kubernetes.io/zone=zone-${host}`;
+    await runCommand(kubectl, [
+      `--kubeconfig=${kubeconfig}`,
+      '--cache-dir=',
+      'label',
+      'node',
+      host,
+      label,
+    ]);
+  }
+}
+
 /** Runs the chosen specs in a new lab. The logs of the suite and of the nodes stay. */
 async function runInLab(request: RunRequest, signal: AbortSignal): Promise<SuiteReport> {
-  const { programs, lab, suiteFlags } = request;
+  const { programs, lab } = request;
   if (await readState(lab)) {
     throw new Error(
       `--name: lab "${lab}" exists; choose another, or: skein lab down --name ${lab}`,
@@ -54,12 +74,16 @@ async function runInLab(request: RunRequest, signal: AbortSignal): Promise<Suite
   try {
     const kubeconfig = await labUp({ name: lab, nodes: 2, workers: 1, flags: NODE_FLAGS, report });
     for (const archive of request.images) await labLoadImage(lab, archive, report);
+    const cluster = await LabCluster.open(lab);
+    await labelZones(programs.kubectl, kubeconfig, cluster.hosts);
     const directory = await mkdtemp(join(tmpdir(), `skein-${lab}-`));
     report(`the suite runs; its log is ${logOf(directory, 'suite')}`);
     const ginkgoFlags = [`--procs=${request.parallel}`, ...selectionFlags(request.choice)];
+    // Only the first of the suite's processes counts the nodes. Without this flag, the others skip
+    // every spec that needs two nodes.
+    const suiteFlags = [`--num-nodes=${cluster.hosts.length}`, ...request.suiteFlags];
     const run = { programs, directory, name: 'suite', kubeconfig, signal };
     const { results, problems } = await runGinkgo({ ...run, ginkgoFlags, suiteFlags });
-    const cluster = await LabCluster.open(lab);
     for (const host of cluster.hosts) {
       await copyFile(join(cluster.directory(host), 'skein.log'), logOf(directory, host));
     }
