@@ -8,7 +8,7 @@ import { LabCluster, labDown, labLoadImage, labUp, readState } from '../src/lab/
 import { messageOf } from '../src/lib/errors.ts';
 import { runCommand } from '../src/lib/linux/command.ts';
 import { HELP, parseRequest, type RunRequest } from './lib/conformance/arguments.ts';
-import { logOf, runGinkgo } from './lib/conformance/ginkgo.ts';
+import { type GinkgoRun, logOf, runGinkgo } from './lib/conformance/ginkgo.ts';
 import { KNOWN_DIFFERENCES } from './lib/conformance/known.ts';
 import type { SuiteReport } from './lib/conformance/report.ts';
 import { selectionFlags } from './lib/conformance/selection.ts';
@@ -46,20 +46,13 @@ async function listSpecs(request: RunRequest, signal: AbortSignal): Promise<stri
 
 /** Puts each node into a zone of its own, because the specs of routing by zone need three zones. */
 async function labelZones(
-  kubectl: string,
-  kubeconfig: string,
+  run: Omit<GinkgoRun, 'ginkgoFlags' | 'suiteFlags'>,
   hosts: readonly string[],
 ): Promise<void> {
+  const flags = [`--kubeconfig=${run.kubeconfig}`, `--cache-dir=${join(run.directory, 'cache')}`];
   for (const host of hosts) {
     const label = `topology.kubernetes.io/zone=zone-${host}`;
-    await runCommand(kubectl, [
-      `--kubeconfig=${kubeconfig}`,
-      '--cache-dir=',
-      'label',
-      'node',
-      host,
-      label,
-    ]);
+    await runCommand(run.programs.kubectl, [...flags, 'label', 'node', host, label]);
   }
 }
 
@@ -75,7 +68,6 @@ async function runInLab(request: RunRequest, signal: AbortSignal): Promise<Suite
     const kubeconfig = await labUp({ name: lab, nodes: 2, workers: 1, flags: NODE_FLAGS, report });
     for (const archive of request.images) await labLoadImage(lab, archive, report);
     const cluster = await LabCluster.open(lab);
-    await labelZones(programs.kubectl, kubeconfig, cluster.hosts);
     const directory = await mkdtemp(join(tmpdir(), `skein-${lab}-`));
     report(`the suite runs; its log is ${logOf(directory, 'suite')}`);
     const ginkgoFlags = [`--procs=${request.parallel}`, ...selectionFlags(request.choice)];
@@ -83,6 +75,7 @@ async function runInLab(request: RunRequest, signal: AbortSignal): Promise<Suite
     // every spec that needs two nodes.
     const suiteFlags = [`--num-nodes=${cluster.hosts.length}`, ...request.suiteFlags];
     const run = { programs, directory, name: 'suite', kubeconfig, signal };
+    await labelZones(run, cluster.hosts);
     const { results, problems } = await runGinkgo({ ...run, ginkgoFlags, suiteFlags });
     for (const host of cluster.hosts) {
       await copyFile(join(cluster.directory(host), 'skein.log'), logOf(directory, host));

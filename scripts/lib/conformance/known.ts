@@ -27,4 +27,8 @@ export const KNOWN_DIFFERENCES: readonly KnownDifference[] = [
     specs: /Invariant Metrics should enable checking invariant metrics/,
     reason: 'Skein has no counters that compare the two validators of kube-apiserver',
   },
+  {
+    specs: /Networking should check kube-proxy urls/,
+    reason: "nothing listens on kube-proxy's ports 10249 and 10256",
+  },
 ];
