@@ -44,15 +44,15 @@ async function listSpecs(request: RunRequest, signal: AbortSignal): Promise<stri
   return results.map(({ name }) => name).sort();
 }
 
-/** Puts each node into a zone of its own, because the specs of routing by zone need three zones. */
+/** Puts each node into a zone of its own, because specs of routing by zone need three zones. */
 async function labelZones(
   run: Omit<GinkgoRun, 'ginkgoFlags' | 'suiteFlags'>,
   hosts: readonly string[],
 ): Promise<void> {
-  const flags = [`--kubeconfig=${run.kubeconfig}`, `--cache-dir=${join(run.directory, 'cache')}`];
+  const options = { env: { HOME: run.directory, KUBECONFIG: run.kubeconfig }, signal: run.signal };
   for (const host of hosts) {
     const label = `topology.kubernetes.io/zone=zone-${host}`;
-    await runCommand(run.programs.kubectl, [...flags, 'label', 'node', host, label]);
+    await runCommand(run.programs.kubectl, ['label', 'node', host, label], options);
   }
 }
 

@@ -25,7 +25,7 @@ const LABEL_FILTERS: Readonly<Record<Group, string>> = {
  */
 const LEFT_OUT: readonly string[] = [
   // These dial the internet, a cloud's API or a cloud's disks.
-  String.raw`^\[sig-(windows|cloud-provider-gcp)\]`,
+  String.raw`\[sig-(windows|cloud-provider-gcp)\]`,
   String.raw`\[Provider:`,
   String.raw`\[Driver: (aws|azure-disk|azure-file|cinder|gcepd|pd\.csi\..*|vsphere|windows-gcepd)\]`,
   // These need the kernel's NFS server, which all hosts of a lab would share.
