@@ -252,6 +252,15 @@ t.test('largest inputs: bodies with the most values', async (t) => {
       ...patch('apply-patch+yaml', { spec: { containers: empty(100_000) } }),
       wanted: [400, /duplicate entries for key/],
     },
+    // A list that the object lacks is taken as a whole, and does not count as merged items.
+    '200,000 first finalizers': {
+      ...patch('strategic-merge-patch+json', { metadata: { finalizers: many(200_000, String) } }),
+      wanted: [422, /is invalid/],
+    },
+    'one finalizer': {
+      ...patch('strategic-merge-patch+json', { metadata: { finalizers: ['example.com/a'] } }),
+      wanted: [200, /example.com\/a/],
+    },
     '200,000 finalizers merged': {
       ...patch('strategic-merge-patch+json', { metadata: { finalizers: many(200_000, String) } }),
       wanted: [413, /may merge 30000 list items/],
