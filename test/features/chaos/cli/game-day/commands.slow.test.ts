@@ -148,7 +148,7 @@ await t.test('chaos run: last lines are for the user alone, and not for CI', asy
     const { code, out } = await run.ended;
     t.equal(code, 0);
     const files = ['html', 'json', 'xml']
-      .filter((one) => readFileSync(fileOf(one), 'utf8').includes('4111'))
+      .filter((one) => readFileSync(fileOf(one), 'utf8').includes('card 4111'))
       .map((one) => `${one} ${(statSync(fileOf(one)).mode & 0o777).toString(8)}`);
     return [/Last lines of dead containers:\n(.*?)\n\n/s.exec(out)?.[1], ...files];
   };
