@@ -55,7 +55,9 @@ export function sourceWarnings(source: object, field: string): string[] {
  */
 export function nodePathWarnings(volume: PersistentVolume): string[] {
   const { local, hostPath, volumeMode } = volume.spec;
-  if (!(local ?? hostPath) || volumeMode === 'Block' || local?.path.startsWith('/dev/')) return [];
+  // An invalid volume may lack the path.
+  const isDevice = volumeMode === 'Block' || local?.path?.startsWith('/dev/');
+  if (!(local ?? hostPath) || isDevice) return [];
   // No warning for a volume of the local provisioner, which uses `fsType` to record the file system
   // that it has created.
   const asksForFormat = local?.fsType && nodeOfLocalVolume(volume) === undefined;
