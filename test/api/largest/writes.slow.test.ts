@@ -257,6 +257,10 @@ t.test('largest inputs: bodies with the most values', async (t) => {
       ...patch('strategic-merge-patch+json', { metadata: { finalizers: many(200_000, String) } }),
       wanted: [422, /is invalid/],
     },
+    '99,000 first host aliases': {
+      ...patch('strategic-merge-patch+json', { spec: { hostAliases: empty(99_000) } }),
+      wanted: [422, /is invalid/],
+    },
     'one finalizer': {
       ...patch('strategic-merge-patch+json', { metadata: { finalizers: ['example.com/a'] } }),
       wanted: [200, /example.com\/a/],
