@@ -4,9 +4,23 @@
 export interface MeshStream {
   readonly peer: string;
   readonly protocol: string;
-  /** Queues a frame; resolves when the stream can take another. Rejects with stream-closed. */
+  /**
+   * Queues a frame, whose bytes the caller must never change afterwards. False: wait for `drained`
+   * before the next frame. Throws stream-closed or frame-too-large.
+   */
+  write(frame: Uint8Array): boolean;
+  /** Resolves when the stream can take another frame. Rejects with stream-closed. */
+  drained(): Promise<void>;
+  /** `write`, and then `drained` if it is needed. Rejects instead of throwing. */
   send(frame: Uint8Array): Promise<void>;
-  /** Ends when the other side has closed its writing half; throws stream-closed on a reset. */
+  /**
+   * Calls `onFrame` with each frame as it arrives, and at once with those that have arrived before.
+   * The sender is never slowed down. Resolves when the other side has closed its writing half, and
+   * rejects with stream-closed on a reset. If `onFrame` throws, the stream is aborted and the
+   * result rejects with that error. A stream has one reader at a time.
+   */
+  receive(onFrame: (frame: Uint8Array) => void): Promise<void>;
+  /** The frames for a reader that may be slow, for which the sender waits. Ends like `receive`. */
   readonly frames: AsyncIterable<Uint8Array>;
   /** Closes our half: no more frames from us; the other half stays open. */
   closeWrite(): Promise<void>;

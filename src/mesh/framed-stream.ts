@@ -10,7 +10,8 @@ import { SkeinError } from '../lib/errors.ts';
 import { atTurnEnd } from '../lib/event-loop/turn-end.ts';
 import { BUFFER_OVERHEAD_BYTES, FRAME_HEADER_BYTES, FrameDecoder } from './frame-decoder.ts';
 import type { MeshLimits } from './limits.ts';
-import type { MeshStream, PeerId } from './types.ts';
+import { StreamBase } from './stream-base.ts';
+import type { PeerId } from './types.ts';
 
 export type FramedStreamOptions = {
   readonly peer: PeerId;
@@ -33,30 +34,12 @@ const COALESCED_FRAME_BYTES = 16 * 1024;
 /** Pending bytes that are sent at once, before the turn ends. */
 const BATCH_BYTES_MAX = 128 * 1024;
 
-const TAKEN: Promise<void> = Promise.resolve();
-
-type Reader = {
-  readonly resolve: (result: IteratorResult<Uint8Array, undefined>) => void;
-  readonly reject: (error: Error) => void;
-};
-type Waiter = { readonly resolve: () => void; readonly reject: (error: Error) => void };
-
-/**
- * The read half. Frames that are buffered here are delivered in every state, before the end.
- *
- *   open --the peer closes its half--> draining --libp2p has no more bytes--> ended
- *     \------- reset, lost connection, truncated frame --------> broken
- */
-type ReadState = { readonly kind: 'open' | 'draining'; reader: Reader | undefined } | ReadEnd;
-type ReadEnd = { readonly kind: 'ended' } | { readonly kind: 'broken'; readonly error: SkeinError };
-
 /** The write half; while `batching`, a flush is scheduled for the end of the turn. */
 type WriteState = 'idle' | 'batching' | 'closed';
 
-export class FramedStream implements MeshStream {
+export class FramedStream extends StreamBase {
   readonly peer: PeerId;
   readonly protocol: string;
-  readonly frames: AsyncIterable<Uint8Array>;
   readonly #stream: Stream;
   readonly #options: FramedStreamOptions;
   readonly #decoder: FrameDecoder;
@@ -65,28 +48,27 @@ export class FramedStream implements MeshStream {
   #write: WriteState = 'idle';
   #outgoing: Uint8Array[] = [];
   #outgoingBytes = 0;
-  #sendWaiters: Waiter[] = [];
+  /** Exists while a sender waits for room. */
+  #room: PromiseWithResolvers<void> | undefined;
 
-  #read: ReadState = { kind: 'open', reader: undefined };
-  #received: Uint8Array[] = [];
-  #receivedHead = 0;
-  #receivedBytes = 0;
+  /** The peer has announced its end; libp2p may still hold bytes from before it. */
+  #isEndAnnounced = false;
   /** Guards against a pause from inside `stream.resume()`; see #resumeIfLow. */
   #resuming = false;
 
   constructor(stream: Stream, options: FramedStreamOptions) {
+    super();
     this.peer = options.peer;
     this.protocol = options.protocol;
     this.#stream = stream;
     this.#options = options;
     this.#decoder = new FrameDecoder(options.receiveBytesMax ?? options.frameBytesMax);
-    this.frames = { [Symbol.asyncIterator]: () => ({ next: () => this.#next() }) };
     stream.addEventListener('remoteCloseWrite', () => this.#onRemoteCloseWrite());
     stream.addEventListener('end', () => this.#endReading());
     stream.addEventListener('close', (event) => this.#onClose(event.error));
     // libp2p sends its queue in its own listener and a microtask, so check after both.
     const drained = () => {
-      if (this.#sendWaiters.length > 0) queueMicrotask(() => this.#releaseSenders());
+      if (this.#room !== undefined) queueMicrotask(() => this.#releaseSenders());
     };
     stream.addEventListener('drain', drained);
     stream.addEventListener('idle', drained);
@@ -111,21 +93,13 @@ export class FramedStream implements MeshStream {
 
   /** The memory that unsent and unread frames take, without libp2p's read buffer. */
   get heldBytes(): number {
-    const overhead = (this.#received.length - this.#receivedHead) * BUFFER_OVERHEAD_BYTES;
-    return this.unsentBytes + this.#receivedBytes + overhead + this.#decoder.heldBytes;
+    const unreadBytes = this.#unreadBytes + this.inbox.length * BUFFER_OVERHEAD_BYTES;
+    return this.unsentBytes + unreadBytes + this.#decoder.heldBytes;
   }
 
-  send(frame: Uint8Array): Promise<void> {
-    if (this.#write === 'closed' || this.#closed.signal.aborted)
-      return Promise.reject(this.#closedError());
-    if (frame.byteLength > this.#options.frameBytesMax) {
-      return Promise.reject(
-        new SkeinError(
-          'frame-too-large',
-          `a frame of ${frame.byteLength} bytes exceeds the limit of ${this.#options.frameBytesMax} of ${this.protocol}`,
-        ),
-      );
-    }
+  write(frame: Uint8Array): boolean {
+    if (this.#write === 'closed') throw this.closedError();
+    this.checkSize(frame, this.#options.frameBytesMax);
     this.#options.onSend?.();
     this.#outgoing.push(frame);
     this.#outgoingBytes += frame.byteLength + FRAME_HEADER_BYTES;
@@ -135,7 +109,7 @@ export class FramedStream implements MeshStream {
       // Responses to requests that arrived in one packet are sent in one packet.
       atTurnEnd(() => this.#flush());
     }
-    const { sendHighWaterBytes, sendBytesMax } = this.#options.limits;
+    const { sendBytesMax } = this.#options.limits;
     const unsent = this.unsentBytes;
     if (unsent > sendBytesMax) {
       const error = new SkeinError(
@@ -143,10 +117,16 @@ export class FramedStream implements MeshStream {
         `${unsent} bytes wait on ${this.protocol} to ${this.peer}, limit ${sendBytesMax}`,
       );
       this.abort(error);
-      return Promise.reject(error);
+      throw error;
     }
-    if (unsent < sendHighWaterBytes && !this.#stream.writableNeedsDrain) return TAKEN;
-    return new Promise((resolve, reject) => this.#sendWaiters.push({ resolve, reject }));
+    return this.#hasRoom;
+  }
+
+  drained(): Promise<void> {
+    if (this.#closed.signal.aborted) return Promise.reject(this.closedError());
+    if (this.#hasRoom) return Promise.resolve();
+    this.#room ??= Promise.withResolvers();
+    return this.#room.promise;
   }
 
   async closeWrite(): Promise<void> {
@@ -161,16 +141,24 @@ export class FramedStream implements MeshStream {
   }
 
   abort(reason?: Error): void {
-    const error =
-      reason instanceof SkeinError
-        ? reason
-        : new SkeinError('stream-closed', reason?.message ?? `${this.protocol} was aborted`, {
-            cause: reason,
-          });
-    this.#finish({ kind: 'broken', error });
-    this.#dropReceived();
+    const error = this.abortError(reason);
+    this.inbox.clear();
+    this.inbox.finish(error);
     this.#stream.abort(error);
     this.#onClose(error);
+  }
+
+  protected onTake(): void {
+    this.#resumeIfLow();
+  }
+
+  get #hasRoom(): boolean {
+    const { sendHighWaterBytes } = this.#options.limits;
+    return this.unsentBytes < sendHighWaterBytes && !this.#stream.writableNeedsDrain;
+  }
+
+  get #unreadBytes(): number {
+    return this.inbox.bytes + this.inbox.length * FRAME_HEADER_BYTES;
   }
 
   #flush(): void {
@@ -190,17 +178,14 @@ export class FramedStream implements MeshStream {
   }
 
   #releaseSenders(): void {
-    if (this.#sendWaiters.length === 0) return;
-    if (this.#stream.writableNeedsDrain) return;
-    if (this.unsentBytes >= this.#options.limits.sendHighWaterBytes) return;
-    const waiters = this.#sendWaiters;
-    this.#sendWaiters = [];
-    for (const waiter of waiters) waiter.resolve();
+    if (this.#room === undefined || !this.#hasRoom) return;
+    this.#room.resolve();
+    this.#room = undefined;
   }
 
   #onBytes(bytes: Uint8Array | Uint8ArrayList<ArrayBufferLike>): void {
     this.#options.onTraffic?.();
-    if (isEnd(this.#read)) return;
+    if (this.inbox.end !== undefined) return;
     try {
       const chunks = bytes instanceof Uint8Array ? [bytes] : bytes;
       for (const chunk of chunks) this.#decoder.push(chunk, (frame) => this.#onFrame(frame));
@@ -213,45 +198,11 @@ export class FramedStream implements MeshStream {
 
   #onFrame(frame: Uint8Array): void {
     this.#options.onFrame?.();
-    const read = this.#read;
-    if (!isEnd(read) && read.reader !== undefined) {
-      read.reader.resolve({ done: false, value: frame });
-      read.reader = undefined;
-      return;
-    }
-    this.#received.push(frame);
-    this.#receivedBytes += frame.byteLength + FRAME_HEADER_BYTES;
-  }
-
-  #next(): Promise<IteratorResult<Uint8Array, undefined>> {
-    const frame = this.#received[this.#receivedHead];
-    if (frame !== undefined) {
-      this.#receivedHead++;
-      this.#receivedBytes -= frame.byteLength + FRAME_HEADER_BYTES;
-      if (this.#receivedHead === this.#received.length) {
-        this.#received = [];
-        this.#receivedHead = 0;
-      } else if (this.#receivedHead > 1024) {
-        this.#received = this.#received.slice(this.#receivedHead);
-        this.#receivedHead = 0;
-      }
-      this.#resumeIfLow();
-      return Promise.resolve({ done: false, value: frame });
-    }
-    const read = this.#read;
-    if (read.kind === 'broken') return Promise.reject(read.error);
-    if (read.kind === 'ended') return Promise.resolve({ done: true, value: undefined });
-    if (read.reader !== undefined) {
-      return Promise.reject(new Error('frames of a stream are read by one reader at a time'));
-    }
-    return new Promise((resolve, reject) => {
-      read.reader = { resolve, reject };
-      this.#resumeIfLow();
-    });
+    this.inbox.push(frame);
   }
 
   #pauseIfHigh(): void {
-    if (this.#resuming || this.#receivedBytes < this.#options.limits.readHighWaterBytes) return;
+    if (this.#resuming || this.#unreadBytes < this.#options.limits.readHighWaterBytes) return;
     try {
       this.#stream.pause();
     } catch {
@@ -261,7 +212,7 @@ export class FramedStream implements MeshStream {
 
   #resumeIfLow(): void {
     if (this.#stream.readStatus !== 'paused') return;
-    if (this.#receivedBytes > this.#options.limits.readHighWaterBytes / 4) return;
+    if (this.#unreadBytes > this.#options.limits.readHighWaterBytes / 4) return;
     // `resume` delivers libp2p's buffered bytes, and then reopens the window even if `pause` was
     // called during that delivery. After such a pause the window would stay open while nobody
     // reads, until the buffer overflows and the stream is reset. So pausing is put off until
@@ -278,13 +229,13 @@ export class FramedStream implements MeshStream {
   }
 
   #onRemoteCloseWrite(): void {
-    if (this.#read.kind === 'open') this.#read = { kind: 'draining', reader: this.#read.reader };
+    this.#isEndAnnounced = true;
   }
 
   #endReading(): void {
-    if (isEnd(this.#read)) return;
-    if (this.#read.kind === 'draining' && this.#decoder.atBoundary) this.#finish({ kind: 'ended' });
-    else this.#finish({ kind: 'broken', error: this.#closedError() });
+    if (this.inbox.end !== undefined) return;
+    const isClean = this.#isEndAnnounced && this.#decoder.atBoundary;
+    this.inbox.finish(isClean ? 'clean' : this.closedError());
   }
 
   #onClose(error: Error | undefined): void {
@@ -293,41 +244,15 @@ export class FramedStream implements MeshStream {
         cause: error,
         retryable: true,
       });
-      this.#finish({ kind: 'broken', error: closed });
+      this.inbox.finish(closed);
     } else if (this.#stream.readBufferLength === 0) {
       this.#endReading();
     }
-    const waiters = this.#sendWaiters;
-    this.#sendWaiters = [];
-    for (const waiter of waiters) waiter.reject(this.#closedError());
-    if (!this.#closed.signal.aborted) this.#closed.abort(this.#closedError());
+    this.#write = 'closed';
+    this.#room?.reject(this.closedError());
+    this.#room = undefined;
+    if (!this.#closed.signal.aborted) this.#closed.abort(this.closedError());
   }
-
-  /** Sets the end of the frames, once; complete frames are still delivered before it. */
-  #finish(end: ReadEnd): void {
-    if (isEnd(this.#read)) return;
-    const { reader } = this.#read;
-    this.#read = end;
-    if (end.kind === 'broken') reader?.reject(end.error);
-    else reader?.resolve({ done: true, value: undefined });
-  }
-
-  #dropReceived(): void {
-    this.#received = [];
-    this.#receivedHead = 0;
-    this.#receivedBytes = 0;
-  }
-
-  #closedError(): SkeinError {
-    if (this.#read.kind === 'broken') return this.#read.error;
-    return new SkeinError('stream-closed', `${this.protocol} to ${this.peer} is closed`, {
-      retryable: true,
-    });
-  }
-}
-
-function isEnd(read: ReadState): read is ReadEnd {
-  return read.kind === 'ended' || read.kind === 'broken';
 }
 
 /**

@@ -8,6 +8,7 @@ import { Packr } from 'msgpackr';
 import { abortError } from '../../src/lib/async.ts';
 import type { Clock } from '../../src/lib/clock.ts';
 import { SkeinError } from '../../src/lib/errors.ts';
+import { StreamBase } from '../../src/mesh/stream-base.ts';
 import type {
   Mesh,
   MeshStream,
@@ -20,7 +21,7 @@ import type {
 import { pacedClock } from './paced-clock.ts';
 
 const packr = new Packr({ useRecords: false });
-/** Unread frames at the receiver at which a sender waits. */
+/** Frames on the way or unread at which a sender waits. */
 const WINDOW_FRAMES = 32;
 
 type LinkState = 'up' | 'silent' | 'down';
@@ -80,7 +81,7 @@ export class MemoryNetwork {
         const link = this.link(a.self, b.self);
         const wasDown = link.state === 'down';
         link.state = 'up';
-        for (const deliver of link.held.splice(0)) setImmediate(deliver);
+        for (let count = link.held.length; count > 0; count--) setImmediate(deliverNext, link);
         if (wasDown) a.emit({ kind: 'connected', peer: b.self });
       }
     }
@@ -121,12 +122,19 @@ export class MemoryNetwork {
   carry(from: PeerId, to: PeerId, action: () => void): void {
     const link = this.link(from, to);
     const deliver = () => {
-      if (link.state === 'silent') link.held.push(deliver);
-      else if (link.state === 'up') action();
+      if (link.state === 'down') return;
+      // Also on a link that is up: it may just have been healed, and still hold earlier frames.
+      link.held.push(action);
+      deliverNext(link);
     };
     if (link.delayMs > 0) this.clock.after(link.delayMs, deliver);
     else setImmediate(deliver);
   }
+}
+
+/** Delivers the oldest frame of a link that is up. */
+function deliverNext(link: Link): void {
+  if (link.state === 'up') link.held.shift()?.();
 }
 
 class MemoryMesh implements Mesh {
@@ -290,7 +298,7 @@ class MemoryMesh implements Mesh {
   }
 }
 
-class MemoryStream implements MeshStream {
+class MemoryStream extends StreamBase {
   readonly peer: PeerId;
   readonly protocol: string;
   readonly closed: AbortSignal;
@@ -298,12 +306,13 @@ class MemoryStream implements MeshStream {
   readonly #network: MemoryNetwork;
   readonly #self: PeerId;
   #other: MemoryStream | undefined;
-  readonly #inbox: Uint8Array[] = [];
-  #ended = false;
-  #wake: (() => void)[] = [];
-  #writers: (() => void)[] = [];
+  #isWriteClosed = false;
+  /** Our frames that the other end has not read. */
+  #unread = 0;
+  #room: PromiseWithResolvers<void> | undefined;
 
   private constructor(network: MemoryNetwork, self: PeerId, peer: PeerId, protocol: string) {
+    super();
     this.#network = network;
     this.#self = self;
     this.peer = peer;
@@ -319,53 +328,48 @@ class MemoryStream implements MeshStream {
     return [ours, theirs] as const;
   }
 
-  async send(frame: Uint8Array): Promise<void> {
-    const other = this.#other;
-    if (this.closed.aborted || other === undefined) throw closedError();
+  write(frame: Uint8Array): boolean {
+    if (this.closed.aborted || this.#isWriteClosed) throw this.closedError();
     const copy = Uint8Array.from(frame);
-    await new Promise<void>((resolve, reject) => {
-      this.closed.addEventListener('abort', () => reject(closedError()), { once: true });
-      this.#network.carry(this.#self, this.peer, () => {
-        other.#inbox.push(copy);
-        other.#notify();
-        if (other.#inbox.length <= WINDOW_FRAMES) resolve();
-        else other.#writers.push(resolve);
-      });
-    });
+    this.#carry((other) => other.inbox.push(copy));
+    return ++this.#unread <= WINDOW_FRAMES;
   }
 
-  get frames(): AsyncIterable<Uint8Array> {
-    return this.#read();
+  async drained(): Promise<void> {
+    if (this.closed.aborted) throw this.closedError();
+    if (this.#unread <= WINDOW_FRAMES) return;
+    this.#room ??= Promise.withResolvers();
+    await this.#room.promise;
   }
 
   async closeWrite(): Promise<void> {
-    this.#network.carry(this.#self, this.peer, () => {
-      if (this.#other === undefined) return;
-      this.#other.#ended = true;
-      this.#other.#notify();
-    });
+    this.#isWriteClosed = true;
+    this.#carry((other) => other.inbox.finish('clean'));
   }
 
   abort(): void {
+    this.inbox.clear();
+    this.#shut();
+  }
+
+  protected onTake(): void {
+    const sender = this.#other;
+    if (sender === undefined || --sender.#unread > WINDOW_FRAMES) return;
+    sender.#room?.resolve();
+    sender.#room = undefined;
+  }
+
+  #shut(): void {
     if (this.closed.aborted) return;
     this.#ending.abort();
-    this.#notify();
-    this.#network.carry(this.#self, this.peer, () => this.#other?.abort());
+    this.inbox.finish(this.closedError());
+    this.#room?.reject(this.closedError());
+    this.#carry((other) => other.#shut());
   }
 
-  async *#read(): AsyncGenerator<Uint8Array> {
-    for (;;) {
-      const frame = this.#inbox.shift();
-      this.#writers.shift()?.();
-      if (frame !== undefined) yield frame;
-      else if (this.closed.aborted) throw closedError();
-      else if (this.#ended) return;
-      else await new Promise<void>((resolve) => this.#wake.push(resolve));
-    }
-  }
-
-  #notify(): void {
-    for (const wake of this.#wake.splice(0)) wake();
+  #carry(action: (other: MemoryStream) => void): void {
+    const other = this.#other;
+    if (other !== undefined) this.#network.carry(this.#self, this.peer, () => action(other));
   }
 }
 
@@ -404,8 +408,4 @@ function bounded<T>(
 
 function unreachable(peer: PeerId): SkeinError {
   return new SkeinError('peer-unreachable', `${peer} is out of reach`, { retryable: true });
-}
-
-function closedError(): SkeinError {
-  return new SkeinError('stream-closed', 'the stream is closed');
 }

@@ -4,8 +4,9 @@
  * sender down instead of filling the memory.
  */
 
-import { SkeinError, toOperational, toSkeinError } from '../../lib/errors.ts';
+import { type SkeinError, toOperational, toSkeinError } from '../../lib/errors.ts';
 import type { ThreadCalls } from '../../lib/event-loop/thread-calls.ts';
+import { StreamBase } from '../stream-base.ts';
 import type { MeshStream, PeerId } from '../types.ts';
 
 /** Unread bytes per direction at which the sender waits. */
@@ -20,16 +21,22 @@ class Window {
   #underWay = 0;
   #waiting: (() => void)[] = [];
 
-  /** Counts a frame. Undefined: the sender need not wait. */
-  add(frame: Uint8Array): Promise<void> | undefined {
+  get hasRoom(): boolean {
+    return this.#underWay < WINDOW_BYTES;
+  }
+
+  add(frame: Uint8Array): void {
     this.#underWay += frame.length + FRAME_WEIGHT;
-    if (this.#underWay < WINDOW_BYTES) return undefined;
+  }
+
+  /** Resolves when the window is opened next. */
+  opened(): Promise<void> {
     return new Promise((resolve) => this.#waiting.push(resolve));
   }
 
   taken(bytes: number): void {
     this.#underWay -= bytes;
-    if (this.#underWay < WINDOW_BYTES) this.open();
+    if (this.hasRoom) this.open();
   }
 
   /** Releases all waiting senders, however full the window is. */
@@ -115,8 +122,8 @@ export function relayStream(
   const pass = async (): Promise<void> => {
     for await (const frame of stream.frames) {
       calls.tell('stream.frame', id, frame);
-      const room = window.add(frame);
-      if (room !== undefined && !closed.aborted) await room;
+      window.add(frame);
+      if (!window.hasRoom && !closed.aborted) await window.opened();
     }
     calls.tell('stream.end', id);
   };
@@ -129,30 +136,18 @@ export function relayStream(
     });
 }
 
-type Reader = {
-  readonly resolve: (result: IteratorResult<Uint8Array, undefined>) => void;
-  readonly reject: (error: Error) => void;
-};
-
-const TAKEN: Promise<void> = Promise.resolve();
-const DONE = { done: true, value: undefined } as const;
-
 /** The other thread's end of a relayed stream. */
-export class RelayedStream implements MeshStream, StreamEnd {
+export class RelayedStream extends StreamBase implements StreamEnd {
   /** The stream's number between the threads. */
   readonly id: number;
   readonly peer: PeerId;
   readonly protocol: string;
-  readonly frames: AsyncIterable<Uint8Array>;
   readonly #calls: ThreadCalls;
   readonly #frameBytesMax: number;
   readonly #closed = new AbortController();
   readonly #window = new Window();
-  #received: Uint8Array[] = [];
-  #reader: Reader | undefined;
   #untold = 0;
   #writeClosed = false;
-  #ending: 'clean' | SkeinError | undefined;
 
   constructor(
     calls: ThreadCalls,
@@ -163,32 +158,29 @@ export class RelayedStream implements MeshStream, StreamEnd {
       readonly frameBytesMax: number;
     },
   ) {
+    super();
     this.#calls = calls;
     this.id = options.id;
     this.peer = options.peer;
     this.protocol = options.protocol;
     this.#frameBytesMax = options.frameBytesMax;
-    this.frames = { [Symbol.asyncIterator]: () => ({ next: () => this.#next() }) };
   }
 
   get closed(): AbortSignal {
     return this.#closed.signal;
   }
 
-  send(frame: Uint8Array): Promise<void> {
-    if (this.#writeClosed || this.#closed.signal.aborted || this.#ending instanceof SkeinError) {
-      return Promise.reject(this.#error());
-    }
-    if (frame.length > this.#frameBytesMax) {
-      const text = `a frame of ${frame.length} bytes exceeds the limit of ${this.#frameBytesMax} of ${this.protocol}`;
-      return Promise.reject(new SkeinError('frame-too-large', text));
-    }
+  write(frame: Uint8Array): boolean {
+    if (this.#writeClosed || this.#isOver) throw this.closedError();
+    this.checkSize(frame, this.#frameBytesMax);
     this.#calls.tell('stream.frame', this.id, frame);
-    const room = this.#window.add(frame);
-    if (room === undefined) return TAKEN;
-    return room.then(() => {
-      if (this.#ending instanceof SkeinError) throw this.#error();
-    });
+    this.#window.add(frame);
+    return this.#window.hasRoom;
+  }
+
+  async drained(): Promise<void> {
+    if (!this.#isOver && !this.#window.hasRoom) await this.#window.opened();
+    if (this.inbox.end instanceof Error) throw this.closedError();
   }
 
   async closeWrite(): Promise<void> {
@@ -199,23 +191,15 @@ export class RelayedStream implements MeshStream, StreamEnd {
 
   abort(reason?: Error): void {
     if (this.#closed.signal.aborted) return;
-    const text = reason?.message ?? `${this.protocol} was aborted`;
-    const error =
-      reason instanceof SkeinError
-        ? reason
-        : new SkeinError('stream-closed', text, { cause: reason });
+    const error = this.abortError(reason);
     this.#calls.tell('stream.abort', this.id, error.code, error.message, error.retryable);
-    this.#received = [];
+    this.inbox.clear();
     this.onAbort(error);
     this.onClosed();
   }
 
   onFrame(frame: Uint8Array): void {
-    if (this.#closed.signal.aborted) return;
-    const reader = this.#reader;
-    this.#reader = undefined;
-    if (reader === undefined) this.#received.push(frame);
-    else reader.resolve({ done: false, value: this.#take(frame) });
+    this.inbox.push(frame);
   }
 
   onTaken(bytes: number): void {
@@ -223,61 +207,34 @@ export class RelayedStream implements MeshStream, StreamEnd {
   }
 
   onEnd(): void {
-    this.#finish('clean');
+    this.inbox.finish('clean');
   }
 
   onAbort(reason: SkeinError): void {
-    this.#finish(reason);
+    this.inbox.finish(reason);
     this.#window.open();
   }
 
   onClosed(): void {
     // Closed without an announced end: the stream broke.
-    this.#finish(this.#error());
+    this.inbox.finish(this.closedError());
     this.#window.open();
-    this.#closed.abort(this.#error());
-  }
-
-  #finish(ending: 'clean' | SkeinError): void {
-    this.#ending ??= ending;
-    const reader = this.#reader;
-    this.#reader = undefined;
-    if (reader !== undefined) this.#conclude(reader);
-  }
-
-  #next(): Promise<IteratorResult<Uint8Array, undefined>> {
-    return new Promise((resolve, reject) => {
-      const reader = { resolve, reject };
-      const frame = this.#received.shift();
-      if (frame !== undefined) resolve({ done: false, value: this.#take(frame) });
-      else if (this.#ending !== undefined) this.#conclude(reader);
-      else if (this.#reader === undefined) this.#reader = reader;
-      else reject(new Error('frames of a stream are read by one reader at a time'));
-    });
-  }
-
-  #conclude({ resolve, reject }: Reader): void {
-    if (this.#ending === 'clean') resolve(DONE);
-    else reject(this.#error());
+    this.#closed.abort(this.closedError());
   }
 
   /**
    * Counts a frame as read, and acknowledges the read bytes to the other thread once they reach
    * GRANT_BYTES.
    */
-  #take(frame: Uint8Array): Uint8Array {
+  protected onTake(frame: Uint8Array): void {
     this.#untold += frame.length + FRAME_WEIGHT;
     if (this.#untold >= GRANT_BYTES) {
       this.#calls.tell('stream.taken', this.id, this.#untold);
       this.#untold = 0;
     }
-    return frame;
   }
 
-  #error(): SkeinError {
-    if (this.#ending instanceof SkeinError) return this.#ending;
-    return new SkeinError('stream-closed', `${this.protocol} to ${this.peer} is closed`, {
-      retryable: true,
-    });
+  get #isOver(): boolean {
+    return this.#closed.signal.aborted || this.inbox.end instanceof Error;
   }
 }

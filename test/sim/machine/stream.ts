@@ -1,6 +1,7 @@
 /** Both ends of a stream of frames over the simulated network. */
 
 import type { NodeId } from '../../../raft/types.ts';
+import { StreamBase } from '../../../src/mesh/stream-base.ts';
 import type { MeshStream } from '../../../src/mesh/types.ts';
 import type { World } from '../world/world.ts';
 import type { SimNetwork } from './network.ts';
@@ -25,7 +26,7 @@ export type StreamComponents = {
 };
 
 /** One end. */
-export class SimStream implements MeshStream {
+export class SimStream extends StreamBase {
   readonly peer: NodeId;
   readonly protocol: string;
   readonly closed: AbortSignal;
@@ -33,12 +34,12 @@ export class SimStream implements MeshStream {
   readonly #owner: StreamOwner;
   readonly #components: StreamComponents;
   #other: SimStream | undefined;
-  #inbox: Uint8Array[] = [];
-  #ended = false;
-  #wake: (() => void) | undefined;
+  /** The wait for the network to take the last frame; undefined if the network has room. */
+  #room: Promise<void> | undefined;
   #writers = new Set<(error: Error) => void>();
 
   private constructor(owner: StreamOwner, peer: NodeId, components: StreamComponents) {
+    super();
     this.#owner = owner;
     this.peer = peer;
     this.protocol = components.protocol;
@@ -55,37 +56,26 @@ export class SimStream implements MeshStream {
     return [ours, theirs] as const;
   }
 
-  send(frame: Uint8Array): Promise<void> {
-    if (this.closed.aborted) return Promise.reject(this.#closedError());
+  write(frame: Uint8Array): boolean {
+    if (this.closed.aborted) throw this.closedError();
     this.#owner.sends(this, frame);
-    const waitMs = this.#carry(frame.length, (other) => {
-      if (other.closed.aborted || other.#ended) return;
-      other.#inbox.push(frame);
-      other.#notify();
-    });
-    if (waitMs <= 0) return Promise.resolve();
-    return new Promise((resolve, reject) => {
-      this.#writers.add(reject);
-      this.#components.world.after(waitMs, () => {
-        if (!this.#writers.delete(reject)) return;
-        this.#owner.turn(resolve);
-      });
-    });
+    const waitMs = this.#carry(frame.length, (other) => other.inbox.push(frame));
+    this.#room = waitMs > 0 ? this.#wait(waitMs) : undefined;
+    return this.#room === undefined;
   }
 
-  get frames(): AsyncIterable<Uint8Array> {
-    return this.#read();
+  drained(): Promise<void> {
+    if (this.closed.aborted) return Promise.reject(this.closedError());
+    return this.#room ?? Promise.resolve();
   }
 
   async closeWrite(): Promise<void> {
-    this.#carry(0, (other) => {
-      other.#ended = true;
-      other.#notify();
-    });
+    this.#carry(0, (other) => other.inbox.finish('clean'));
   }
 
   abort(): void {
     if (this.closed.aborted) return;
+    this.inbox.clear();
     this.#shut();
     // The other end is informed if the network passes it.
     this.#carry(0, (other) => other.#shut());
@@ -96,12 +86,32 @@ export class SimStream implements MeshStream {
     this.#owner.turn(() => this.#shut());
   }
 
+  protected onTake(frame: Uint8Array): void {
+    this.#owner.receives(this, frame);
+  }
+
+  protected override closedError(): Error {
+    const { SkeinError } = this.#components.world.product;
+    return new SkeinError('stream-closed', `the stream to ${this.peer} is closed`);
+  }
+
+  #wait(waitMs: number): Promise<void> {
+    const { promise, resolve, reject } = Promise.withResolvers<void>();
+    // The writer need not call `drained`.
+    promise.catch(() => {});
+    this.#writers.add(reject);
+    this.#components.world.after(waitMs, () => {
+      if (this.#writers.delete(reject)) this.#owner.turn(resolve);
+    });
+    return promise;
+  }
+
   #shut(): void {
     if (this.closed.aborted) return;
     this.#ending.abort();
-    for (const reject of this.#writers) reject(this.#closedError());
+    for (const reject of this.#writers) reject(this.closedError());
     this.#writers.clear();
-    this.#notify();
+    this.inbox.finish(this.closedError());
   }
 
   #carry(bytes: number, action: (other: SimStream) => void): number {
@@ -121,32 +131,5 @@ export class SimStream implements MeshStream {
         other.break();
       },
     });
-  }
-
-  async *#read(): AsyncGenerator<Uint8Array> {
-    for (;;) {
-      const frame = this.#inbox.shift();
-      if (frame !== undefined) {
-        this.#owner.receives(this, frame);
-        yield frame;
-        continue;
-      }
-      if (this.closed.aborted) throw this.#closedError();
-      if (this.#ended) return;
-      await new Promise<void>((resolve) => {
-        this.#wake = resolve;
-      });
-    }
-  }
-
-  #notify(): void {
-    const wake = this.#wake;
-    this.#wake = undefined;
-    wake?.();
-  }
-
-  #closedError(): Error {
-    const { SkeinError } = this.#components.world.product;
-    return new SkeinError('stream-closed', `the stream to ${this.peer} is closed`);
   }
 }

@@ -184,17 +184,32 @@ function streamPair(frameBytesMax: number) {
   const [there, back] = [pipe(), pipe()];
   const half = (out: PassThrough, from: PassThrough): Omit<MeshStream, 'peer' | 'protocol'> => {
     from.on('end', () => out.readableEnded && ending.abort(error));
+    const frames = { [Symbol.asyncIterator]: () => from.iterator({ destroyOnReturn: false }) };
+    let written: Promise<unknown> = Promise.resolve();
+    const write = (frame: Uint8Array): boolean => {
+      if (!out.writable) throw error;
+      if (frame.length > frameBytesMax)
+        throw new SkeinError('frame-too-large', `${frame.length} bytes`);
+      written = new Promise((done) => out.write(Uint8Array.from(frame), done));
+      return !out.writableNeedDrain;
+    };
+    const drained = async () => void (await abortableWait(written, ending.signal));
     return {
       closed: ending.signal,
-      frames: { [Symbol.asyncIterator]: () => from.iterator({ destroyOnReturn: false }) },
+      frames,
+      write,
+      drained,
       async send(frame) {
-        if (!out.writable) throw error;
-        if (frame.length > frameBytesMax)
-          throw new SkeinError('frame-too-large', `${frame.length} bytes`);
-        await abortableWait(
-          new Promise((done) => out.write(Uint8Array.from(frame), done)),
-          ending.signal,
-        );
+        write(frame);
+        await drained();
+      },
+      async receive(onFrame) {
+        try {
+          for await (const frame of frames) onFrame(frame);
+        } catch (cause) {
+          this.abort();
+          throw cause;
+        }
       },
       closeWrite: async () => void out.end(),
       abort() {

@@ -104,7 +104,12 @@ export async function startLink(t: Test) {
       const stream = await site.openStream(hub.self, protocol, options);
       return {
         ...{ peer: stream.peer, protocol, closed: stream.closed, frames: counted(stream) },
+        write: (frame) => stream.write(frame),
+        drained: () => stream.drained(),
         send: (frame) => stream.send(frame),
+        async receive(onFrame) {
+          for await (const frame of counted(stream)) onFrame(frame);
+        },
         closeWrite: () => stream.closeWrite(),
         abort: (reason) => stream.abort(reason),
       };
