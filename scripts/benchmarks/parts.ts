@@ -8,12 +8,14 @@ import { measureStalls, pastLimit, stallsSection } from './api/stalls.ts';
 import { benchApi } from './api/throughput.ts';
 import { benchWatches } from './api/watches.ts';
 import { benchChaos } from './chaos/index.ts';
+import { findEtcd } from './common/etcd.ts';
 import { describeMachine } from './common/hardware.ts';
 import { onBenchLab } from './common/lab.ts';
 import { stallRow } from './common/limits.ts';
 import type { Part, PartOptions, Report } from './common/part.ts';
 import type { Row } from './common/report.ts';
 import { measureConsensus } from './consensus/compare.ts';
+import { FULL, QUICK } from './consensus/plan.ts';
 import { consensusSection } from './consensus/table.ts';
 import { benchEveryday } from './everyday/index.ts';
 import { benchFailover, FAILOVER_PARTS } from './failover/index.ts';
@@ -48,9 +50,7 @@ export const PARTS: readonly Part[] = [
   part('witness', 'Witness', async ({ quick }) =>
     (await import('./witness/index.ts')).benchWitness(quick),
   ),
-  part('consensus', 'Consensus and store beside etcd', async ({ quick }) => ({
-    text: consensusSection(await measureConsensus({ quick, report: console.log })),
-  })),
+  part('consensus', 'Consensus and store beside etcd', consensus),
   part('console', 'Console', async ({ quick }) => {
     const { benchConsole } = await import('./console/index.ts');
     return onBenchLab('benchui', 1, (lab) => benchConsole(lab, quick));
@@ -118,6 +118,15 @@ function pods({ quick }: PartOptions): Promise<Row[]> {
     ...(await benchPods(lab, quick ? { singles: 10, replicas: [30], idle: 0 } : {})),
     await stallRow(lab.name, 'meanwhile'),
   ]);
+}
+
+async function consensus({ quick, pathOf }: PartOptions): Promise<Report> {
+  const options = {
+    name: 'benchkv',
+    etcd: pathOf('etcd') ?? (await findEtcd()),
+    report: console.log,
+  };
+  return { text: consensusSection(await measureConsensus(quick ? QUICK : FULL, options)) };
 }
 
 async function stalls(): Promise<Report> {

@@ -10,14 +10,20 @@ case ${2:-} in
     programs=(dockerd docker-init docker-proxy containerd containerd-shim-runc-v2 runc docker-registry)
     checks=({dockerd,containerd,runc,docker-registry}' --version')
     ;;
+  etcd) suite=testing packages=(etcd-server) programs=(etcd) checks=('etcd --version') ;;
   kubectl) suite=trixie packages=(kubectl) programs=(kubectl) checks=('kubectl version --client') ;;
   newest-kubectl) suite=testing packages=(kubectl) programs=(kubectl) checks=('kubectl version --client') ;;
   oldest-kubectl) suite=bookworm packages=(kubernetes-client) programs=(kubectl) checks=('kubectl version --client') ;;
   # For images, so no program has to run on this machine.
   patroni) suite=trixie packages=(patroni postgresql) programs=() checks=() ;;
   syslog-ng) suite=trixie packages=(syslog-ng-core) programs=() checks=() ;;
-  *) echo "usage: $0 <folder> docker|kubectl|newest-kubectl|oldest-kubectl|patroni|syslog-ng" >&2; exit 2 ;;
+  *) echo "usage: $0 <folder> docker|etcd|kubectl|newest-kubectl|oldest-kubectl|patroni|syslog-ng" >&2; exit 2 ;;
 esac
+
+# Test files run side by side.
+mkdir -p -- "$folder"
+exec 9<"$folder"
+flock 9
 
 # The programs name their libraries by absolute path, so a folder that has moved is unpacked again.
 [[ -f $folder/unpacked-at && $(<"$folder/unpacked-at") == "$folder" ]] && exit

@@ -1,55 +1,55 @@
-/** etcd as Debian ships it: the one in the path, or unpacked into a cache, which starts no service and changes nothing else. */
+/** etcd: the one of the search path, or else Debian testing's, unpacked so that no service starts. */
 
-import { access, mkdir, mkdtemp, readdir, rename, rm } from 'node:fs/promises';
+import { execFile } from 'node:child_process';
+import { promisify } from 'node:util';
 import { messageOf } from '../../../src/lib/errors.ts';
 import { runCommand } from '../../../src/lib/linux/command.ts';
+import { withProxies } from '../../lib/download-proxies.ts';
 
-const CACHE = new URL('../../../node_modules/.cache/etcd', import.meta.url).pathname;
-const DOWNLOAD_MS = 120_000;
+const UNPACK = new URL('../../lib/unpack-debian.sh', import.meta.url).pathname;
+const FOLDER = '/var/cache/skein-test/etcd';
 
-/** Path of an etcd server; fetches Debian's package when there is none. */
+/** Returns the path of an etcd server. Downloads Debian's package if there is none. */
 export async function findEtcd(): Promise<string> {
   const installed = await runCommand('sh', ['-c', 'command -v etcd']).catch(() => '');
   if (installed.trim() !== '') return installed.trim();
-  const unpacked = `${CACHE}/usr/bin/etcd`;
-  if (
-    await access(unpacked).then(
-      () => true,
-      () => false,
-    )
-  )
-    return unpacked;
-  const directory = await mkdtemp('/tmp/skein-etcd-');
   try {
-    await fetchPackage(directory);
-    const [archive] = (await readdir(directory)).filter((name) => name.endsWith('.deb'));
-    await runCommand('dpkg-deb', ['-x', `${directory}/${archive}`, `${directory}/root`]);
-    await mkdir(`${CACHE}/..`, { recursive: true });
-    await rm(CACHE, { recursive: true, force: true });
-    await runCommand('cp', ['-r', `${directory}/root`, `${CACHE}.new`]);
-    await rename(`${CACHE}.new`, CACHE);
-  } finally {
-    await rm(directory, { recursive: true, force: true });
-  }
-  return unpacked;
-}
-
-/** The package lists may be missing or old: they are fetched when the first try fails. */
-async function fetchPackage(directory: string): Promise<void> {
-  const script = `cd ${directory} && apt-get download -q etcd-server`;
-  const download = () => runCommand('sh', ['-c', script], { deadlineMs: DOWNLOAD_MS });
-  try {
-    await download().catch(async () => {
-      await runCommand('apt-get', ['update', '-q'], { deadlineMs: DOWNLOAD_MS });
-      await download();
-    });
+    await promisify(execFile)(UNPACK, [FOLDER, 'etcd'], { env: withProxies(process.env) });
   } catch (error) {
-    throw new Error(`etcd cannot be had: ${messageOf(error)}; install Debian's etcd-server`);
+    throw new Error(`there is no etcd, so put one on the PATH: ${messageOf(error)}`);
   }
+  return `${FOLDER}/bin/etcd`;
 }
 
-/** `3.4.23`. */
+/** Returns a version such as `3.5.30`. */
 export async function etcdVersion(program: string): Promise<string> {
   const text = await runCommand(program, ['--version']);
   return /etcd Version: (\S+)/.exec(text)?.[1] ?? 'of an unknown version';
+}
+
+/** A member of an etcd cluster. Clients talk to it in plain text, and members over TLS. */
+export type EtcdMember = {
+  readonly name: string;
+  readonly directory: string;
+  /** `address:port` for clients. */
+  readonly client: string;
+  /** `address:port` for the other members. */
+  readonly peer: string;
+};
+
+/** Returns the flags that make an etcd the `member` of the cluster of `members`. Pure. */
+export function etcdFlags(member: EtcdMember, members: readonly EtcdMember[]): string[] {
+  const cluster = members.map(({ name, peer }) => `${name}=https://${peer}`);
+  return [
+    `--name=${member.name}`,
+    `--data-dir=${member.directory}`,
+    `--listen-client-urls=http://${member.client}`,
+    `--advertise-client-urls=http://${member.client}`,
+    `--listen-peer-urls=https://${member.peer}`,
+    `--initial-advertise-peer-urls=https://${member.peer}`,
+    `--initial-cluster=${cluster.join(',')}`,
+    '--peer-auto-tls',
+    '--logger=zap',
+    '--log-level=error',
+  ];
 }

@@ -1,5 +1,6 @@
 /** The hardware baseline of the other figures: one fdatasync, one round trip, its cores. */
 
+import { constants } from 'node:fs';
 import { mkdtemp, open, rm } from 'node:fs/promises';
 import { connect } from 'node:net';
 import { availableParallelism, cpus, loadavg } from 'node:os';
@@ -13,7 +14,7 @@ export type Hardware = {
   readonly roundTripMs: { readonly p50: number; readonly p99: number };
 };
 
-const SYNCS = 500;
+const SYNCS = 200;
 const ROUND_TRIPS = 2_000;
 const ECHO_PORT = 7100;
 const ECHO = `require('net').createServer({ noDelay: true }, (s) => s.pipe(s)).listen(${ECHO_PORT}, '0.0.0.0')`;
@@ -22,7 +23,7 @@ const ECHO = `require('net').createServer({ noDelay: true }, (s) => s.pipe(s)).l
 export async function measureHardware(lab: BenchHosts): Promise<Hardware> {
   return {
     cores: describeCores(),
-    syncMs: await measureSync(lab.hosts[0]?.dir ?? '/tmp'),
+    syncMs: await measureSync(lab.hosts[0]?.dir ?? '/tmp', 'fdatasync'),
     roundTripMs: await measureRoundTrip(lab),
   };
 }
@@ -38,10 +39,18 @@ export function describeMachine(): string {
   return `${describeCores()}, load average ${loadavg()[0]?.toFixed(0)} at the end`;
 }
 
-async function measureSync(parent: string): Promise<Hardware['syncMs']> {
+/** Times durable writes of 4 KiB in the directory `parent`. */
+export async function measureSync(
+  parent: string,
+  way: 'fdatasync' | 'O_DSYNC',
+): Promise<Hardware['syncMs']> {
   const directory = await mkdtemp(`${parent}/sync-`);
   try {
-    const handle = await open(`${directory}/file`, 'w');
+    const flags = constants.O_WRONLY | constants.O_CREAT;
+    const handle = await open(
+      `${directory}/file`,
+      way === 'O_DSYNC' ? flags | constants.O_DSYNC : flags,
+    );
     await handle.write(Buffer.alloc(4096 * SYNCS, 1), 0);
     await handle.sync();
     const block = Buffer.alloc(4096, 2);
@@ -49,7 +58,7 @@ async function measureSync(parent: string): Promise<Hardware['syncMs']> {
     for (let at = 0; at < SYNCS; at++) {
       const startMs = performance.now();
       await handle.write(block, 0, block.length, at * block.length);
-      await handle.datasync();
+      if (way === 'fdatasync') await handle.datasync();
       times.push(performance.now() - startMs);
     }
     await handle.close();

@@ -45,7 +45,11 @@ export async function saveResults(heading: string, results: Results): Promise<vo
 export function withResults(page: string, heading: string, { part, text }: Results): string {
   const [method = ''] = sectionOf(page, heading).split(RESULTS);
   const command = `Command: \`scripts/bench ${part}\`, version ${VERSION}.`;
-  return withSection(page, heading, `${method}${command}\n${text.replace(TABLE, savedColumns)}`);
+  return withSection(
+    page,
+    heading,
+    `${method}${command}\n${text.replace(new RegExp(TABLE, 'gm'), savedColumns)}`,
+  );
 }
 
 /** `page` with the headline figures. Throws if a section has figures, but not its headline. Pure. */

@@ -132,8 +132,6 @@ export type KvLoad = {
   /** Ends then, or when `requests` are answered. Default: no end. */
   readonly seconds?: number;
   readonly requests?: number;
-  /** Measured after this long. Default 0. */
-  readonly warmUpSeconds?: number;
   /** Default 256. */
   readonly valueBytes?: number;
   /** Requests go to this many keys, which a get expects to be there. Default 1000. */
@@ -142,11 +140,8 @@ export type KvLoad = {
 
 export type KvLoadResult = {
   readonly perSecond: number;
-  readonly p50Ms: number;
   readonly p99Ms: number;
   readonly requests: number;
-  /** Time this process computed while it measured, as a share of one core. */
-  readonly clientCores: number;
 };
 
 /** Keeps `clients` requests in flight, spread evenly over `endpoints`. Rejects when any is refused. */
@@ -154,18 +149,16 @@ export async function runKvLoad(
   endpoints: readonly Endpoint[],
   load: KvLoad,
 ): Promise<KvLoadResult> {
-  const { call, warmUpSeconds = 0, valueBytes = 256, keys = 1000 } = load;
+  const { call, valueBytes = 256, keys = 1000 } = load;
   const clients = await Promise.all(
     Array.from({ length: load.clients }, (_, at) =>
       KvClient.open(endpoints[at % endpoints.length] as Endpoint),
     ),
   );
-  const startMs = performance.now() + warmUpSeconds * 1000;
+  const startMs = performance.now();
   const endMs = startMs + (load.seconds ?? Number.POSITIVE_INFINITY) * 1000;
   const requestsMax = load.requests ?? Number.POSITIVE_INFINITY;
   const latencies: number[] = [];
-  let cpu = process.cpuUsage();
-  let counting = false;
   let next = 0;
   const work = async (client: KvClient): Promise<void> => {
     for (let nowMs = performance.now(); nowMs < endMs && next < requestsMax; ) {
@@ -175,9 +168,6 @@ export async function runKvLoad(
       else if ((await client.get(key)) < valueBytes) throw new Error(`${key} is not there`);
       const sentMs = nowMs;
       nowMs = performance.now();
-      if (sentMs < startMs) continue;
-      if (!counting) cpu = process.cpuUsage();
-      counting = true;
       latencies.push(nowMs - sentMs);
     }
   };
@@ -187,15 +177,12 @@ export async function runKvLoad(
     for (const client of clients) client.close();
   }
   const seconds = (performance.now() - startMs) / 1000;
-  const { user, system } = process.cpuUsage(cpu);
   latencies.sort((left, right) => left - right);
   const at = (share: number) => latencies[Math.floor((latencies.length - 1) * share)] ?? 0;
   return {
     perSecond: latencies.length / seconds,
-    p50Ms: at(0.5),
     p99Ms: at(0.99),
     requests: latencies.length,
-    clientCores: (user + system) / 1e6 / seconds,
   };
 }
 

@@ -1,13 +1,16 @@
 /** The two products as the benchmark runs them, behind one face: a group of members on hosts, killed and started at will. */
 
+import { rm } from 'node:fs/promises';
 import type { HostPlan } from '../../../src/lab/plan.ts';
 import { loadIdentity } from '../../../src/mesh/identity.ts';
+import { type EtcdMember, etcdFlags } from '../common/etcd.ts';
 import type { BenchHosts, Running } from '../common/hosts.ts';
 import { launcherRuntime } from '../common/launcher.ts';
 import { type Endpoint, KvClient, type KvStatus } from './kv-client.ts';
 import type { MemberConfig } from './member.ts';
 
-export type Product = 'etcd' | 'Skein';
+export const PRODUCTS = ['etcd', 'Skein'] as const;
+export type Product = (typeof PRODUCTS)[number];
 
 export type GroupOptions = {
   /** Hosts that take part, in order. Default: all. */
@@ -16,6 +19,8 @@ export type GroupOptions = {
   readonly keepLog?: boolean;
   /** How Skein's leader answers reads. Default quorum, as the product's. */
   readonly reads?: 'quorum' | 'lease';
+  /** For each host, the directory that takes its member's data. Default: the host's own. */
+  readonly disks?: readonly string[];
   /** Path of the etcd server. */
   readonly etcd: string;
 };
@@ -23,10 +28,12 @@ export type GroupOptions = {
 /** Start-up of a member, or an election, takes no longer. */
 const READY_MS = 60_000;
 const POLL_MS = 20;
-const PORTS = { client: 7101, peer: 7102 } as const;
+const PORTS = { etcd: { client: 7101, peer: 7102 }, Skein: { client: 7103, peer: 7104 } } as const;
+/** Without CAP_SYS_NICE, Skein's Raft thread cannot raise its priority above that of etcd. */
+const EQUAL_PRIORITY = ['setpriv', '--bounding-set=-sys_nice', '--inh-caps=-sys_nice'];
 const MEMBER = new URL('./member.ts', import.meta.url).pathname;
 
-/** A running group. */
+/** The members of one product. */
 export class Group {
   readonly product: Product;
   readonly hosts: readonly HostPlan[];
@@ -34,23 +41,31 @@ export class Group {
   readonly #lab: BenchHosts;
   readonly #running = new Map<HostPlan, Running>();
 
-  private constructor(product: Product, lab: BenchHosts, options: GroupOptions) {
+  constructor(product: Product, lab: BenchHosts, options: GroupOptions) {
     this.product = product;
     this.#lab = lab;
     this.#options = options;
     this.hosts = lab.hosts.slice(0, options.members ?? lab.hosts.length);
   }
 
-  /** Starts a group; on directories that have its data, the group that was there before. */
-  static async start(product: Product, lab: BenchHosts, options: GroupOptions): Promise<Group> {
-    const group = new Group(product, lab, options);
-    for (const host of group.hosts) await group.startMember(host);
-    await group.leader();
-    return group;
+  /** Resolves when the members have a leader. */
+  async start(): Promise<void> {
+    for (const host of this.hosts) await this.startMember(host);
+    await this.leader();
+  }
+
+  /** Where clients reach a member. */
+  endpointOf({ address }: HostPlan): Endpoint {
+    return { host: address, port: PORTS[this.product].client };
+  }
+
+  /** The members' data directories. */
+  get directories(): string[] {
+    return this.hosts.map((host) => this.#directoryOf(host));
   }
 
   get endpoints(): Endpoint[] {
-    return this.hosts.map(endpointOf);
+    return this.hosts.map((host) => this.endpointOf(host));
   }
 
   get pids(): number[] {
@@ -61,7 +76,8 @@ export class Group {
     const command =
       this.product === 'etcd' ? this.#etcdCommand(host) : await this.#skeinCommand(host);
     const env = this.product === 'etcd' ? {} : (await launcherRuntime()).env;
-    this.#running.set(host, await this.#lab.start(host, this.product, command, env));
+    const running = await this.#lab.start(host, this.product, [...EQUAL_PRIORITY, ...command], env);
+    this.#running.set(host, running);
   }
 
   /** SIGKILL. Resolves when the process is gone. */
@@ -74,7 +90,7 @@ export class Group {
   async leader(): Promise<HostPlan> {
     const endMs = performance.now() + READY_MS;
     for (;;) {
-      const seen = await Promise.all(this.hosts.map(statusOf));
+      const seen = await Promise.all(this.endpoints.map(statusOf));
       const leaders = new Set(seen.map((status) => status?.leader ?? 0));
       const at = seen.findIndex(
         (status) => status !== undefined && status.member === status.leader,
@@ -89,28 +105,29 @@ export class Group {
     }
   }
 
+  /** Kills the members, and removes their data. */
   async end(): Promise<void> {
     await Promise.all(this.hosts.map((host) => this.killMember(host)));
+    for (const directory of this.directories) await rm(directory, { recursive: true, force: true });
+  }
+
+  #directoryOf(host: HostPlan): string {
+    const disk = this.#options.disks?.[this.hosts.indexOf(host)] ?? host.dir;
+    return `${disk}/${this.product.toLowerCase()}`;
   }
 
   /** Clients talk in plain text, as with Skein; members among themselves are encrypted, as Skein's are. */
   #etcdCommand(host: HostPlan): string[] {
-    const client = `http://${host.address}:${PORTS.client}`;
-    const peerOf = ({ address }: HostPlan) => `https://${address}:${PORTS.peer}`;
-    const cluster = this.hosts.map((member) => `${member.name}=${peerOf(member)}`).join(',');
+    const memberOf = (one: HostPlan): EtcdMember => ({
+      name: one.name,
+      directory: this.#directoryOf(one),
+      client: `${one.address}:${PORTS.etcd.client}`,
+      peer: `${one.address}:${PORTS.etcd.peer}`,
+    });
     const endless = ['--snapshot-count=1000000000', '--max-wals=0', '--max-snapshots=0'];
     return [
       this.#options.etcd,
-      `--name=${host.name}`,
-      `--data-dir=${host.dir}/etcd`,
-      `--listen-client-urls=${client}`,
-      `--advertise-client-urls=${client}`,
-      `--listen-peer-urls=${peerOf(host)}`,
-      `--initial-advertise-peer-urls=${peerOf(host)}`,
-      `--initial-cluster=${cluster}`,
-      '--peer-auto-tls',
-      '--log-level=error',
-      '--logger=zap',
+      ...etcdFlags(memberOf(host), this.hosts.map(memberOf)),
       `--quota-backend-bytes=${8 * 2 ** 30}`,
       ...(this.#options.keepLog ? endless : []),
     ];
@@ -118,18 +135,18 @@ export class Group {
 
   async #skeinCommand(host: HostPlan): Promise<string[]> {
     const members = await Promise.all(
-      this.hosts.map(async ({ dir, address }): Promise<[string, string]> => {
-        const { id } = await loadIdentity(`${dir}/skein/node.key`);
-        return [id, `/ip4/${address}/tcp/${PORTS.peer}`];
+      this.hosts.map(async (member): Promise<[string, string]> => {
+        const { id } = await loadIdentity(`${this.#directoryOf(member)}/node.key`);
+        return [id, `/ip4/${member.address}/tcp/${PORTS.Skein.peer}`];
       }),
     );
     const config: MemberConfig = {
       host: host.address,
-      meshPort: PORTS.peer,
-      kvPort: PORTS.client,
-      identity: `${host.dir}/skein/node.key`,
+      meshPort: PORTS.Skein.peer,
+      kvPort: PORTS.Skein.client,
+      identity: `${this.#directoryOf(host)}/node.key`,
       members,
-      directory: `${host.dir}/skein/consensus`,
+      directory: `${this.#directoryOf(host)}/consensus`,
       founder: host === this.hosts[0],
       keepLog: this.#options.keepLog ?? false,
       reads: this.#options.reads ?? 'quorum',
@@ -139,14 +156,9 @@ export class Group {
   }
 }
 
-/** Where clients reach a member. */
-export function endpointOf({ address }: HostPlan): Endpoint {
-  return { host: address, port: PORTS.client };
-}
-
 /** Undefined if it does not answer. */
-async function statusOf(host: HostPlan): Promise<KvStatus | undefined> {
-  const client = await KvClient.open(endpointOf(host)).catch(() => undefined);
+async function statusOf(endpoint: Endpoint): Promise<KvStatus | undefined> {
+  const client = await KvClient.open(endpoint).catch(() => undefined);
   const status = await client?.status().catch(() => undefined);
   client?.close();
   return status;

@@ -1,105 +1,95 @@
 /** The figures of compare.ts as text: a table with ratios and goals. Pure. */
 
-import { tableOf } from '../common/report.ts';
-import { type ConsensusFigures, describeHardware, type LoadFigures } from './compare.ts';
+import { rateCells, rateHeads, times } from '../common/rates.ts';
+import { median, tableOf } from '../common/report.ts';
+import type { Comparison, ConsensusFigures } from './compare.ts';
+import type { Product } from './peers.ts';
+import { SLOW_SYNC_MS } from './plan.ts';
 
-/** The goals by case: puts per second and their p99, and reads, as a multiple of etcd's. */
-const PUT_GOAL_CLIENTS = [16, 128];
+/** The goals for the rate of puts, as a multiple of etcd's, by the number of clients. */
+const PUT_GOALS: Readonly<Record<number, number>> = { 1: 0.8, 128: 1.2 };
 const GET_GOAL = 1.5;
 const FAILOVER_GOAL = 0.5;
-/** The call of etcd that each of Skein's is compared with. */
-const PEER_CALLS: Readonly<Record<string, string>> = { put: 'put', get: 'get', 'lease-get': 'get' };
-const CALL_NAMES: Readonly<Record<string, string>> = {
-  get: 'linearizable get',
-  'lease-get': 'linearizable get, Skein with `--reads lease`',
-};
+const CALL_NAMES = { put: 'put', get: 'linearizable get' } as const;
+const SETUP_NAMES = {
+  default: '',
+  lease: ', Skein with `--reads lease`',
+  'slow-disk': `, syncs of ${SLOW_SYNC_MS} ms`,
+} as const;
 
-/** The machine and the table. docs/reference/benchmarks.md has the method. */
+/** The machine and the tables. docs/reference/benchmarks.md has the method. */
 export function consensusSection(figures: ConsensusFigures): string {
-  const head = ['what', `etcd ${figures.etcdVersion}`, 'Skein', 'Skein / etcd', 'goal'];
-  return `Machine: ${describeHardware(figures.hardware)}.\n\n${tableOf(head, rowsOf(figures))}`;
-}
-
-function rowsOf({ products: { etcd, Skein }, logBytes }: ConsensusFigures): string[][] {
-  const rows: string[][] = [];
-  const cases = Object.keys(Skein.loads).sort(byCase);
-  for (const name of cases) {
-    const [call = '', clients = ''] = name.split(' ');
-    const [ours, theirs] = [Skein.loads[name], etcd.loads[`${PEER_CALLS[call]} ${clients}`]];
-    if (ours === undefined || theirs === undefined) continue;
-    const ratio = times(ours.perSecond / theirs.perSecond);
-    const p99Ratio = times(ours.p99Ms / theirs.p99Ms);
-    rows.push([
-      `${CALL_NAMES[call] ?? call}, ${clients} client${clients === '1' ? '' : 's'}`,
-      rateOf(theirs),
-      rateOf(ours),
-      `${ratio} (p99 ${p99Ratio})`,
-      goalOf(call, Number(clients)),
-    ]);
-  }
-  rows.push(diskRow(etcd.loads, Skein.loads));
-  const median = (times: readonly number[]) => times[Math.floor(times.length / 2)] ?? 0;
-  const worst = (times: readonly number[]) => times.at(-1) ?? 0;
-  const failover = (ms: readonly number[]) =>
-    `median ${median(ms).toFixed(0)} ms, worst ${worst(ms).toFixed(0)} ms`;
-  rows.push([
-    `SIGKILL of the leader to the next acknowledged put, ${Skein.failoverMs.length} times`,
-    failover(etcd.failoverMs),
-    failover(Skein.failoverMs),
-    times(median(Skein.failoverMs) / median(etcd.failoverMs)),
-    times(FAILOVER_GOAL),
+  const etcd = `etcd ${figures.etcdVersion}`;
+  const rates = figures.comparisons.map((comparison) => [
+    nameOf(comparison),
+    ...rateCells(comparison.turns.etcd, comparison.turns.Skein),
+    goalOf(comparison),
   ]);
-  rows.push([
-    `restart with ${sizeOf(logBytes)} of log`,
-    `${etcd.restartSeconds.toFixed(1)} s`,
-    `${Skein.restartSeconds.toFixed(1)} s`,
-    times(Skein.restartSeconds / etcd.restartSeconds),
-    'none',
-  ]);
-  return rows;
-}
-
-/** At the highest load, where a sync carries many writes, and at the lowest, where each has its own. */
-function diskRow(
-  etcd: Readonly<Record<string, LoadFigures>>,
-  ours: Readonly<Record<string, LoadFigures>>,
-): string[] {
-  const puts = Object.keys(ours)
-    .filter((name) => name.startsWith('put'))
-    .sort(byCase);
-  const bytes = (loads: Readonly<Record<string, LoadFigures>>) =>
-    puts.map((name) => ((loads[name]?.diskBytes ?? Number.NaN) / 1024).toFixed(1));
-  const last = puts.at(-1) ?? '';
+  const others = [...diskRows(figures), ...failoverRows(figures), ...restartRows(figures)];
   return [
-    `KiB sent to the disk per put, ${puts.map((name) => name.slice(4)).join(', ')} clients`,
-    bytes(etcd).join(', '),
-    bytes(ours).join(', '),
-    times((ours[last]?.diskBytes ?? 0) / (etcd[last]?.diskBytes ?? 1)),
-    'none',
+    machineOf(figures),
+    tableOf(['what', ...rateHeads(etcd), 'goal'], rates),
+    tableOf(['what', etcd, 'Skein / etcd', 'goal'], others),
+  ].join('\n\n');
+}
+
+function machineOf({ hardware, slowSyncs }: ConsensusFigures): string {
+  const ms = (value: number) => `${value.toFixed(2)} ms`;
+  const both = ({ p50, p99 }: { p50: number; p99: number }) => `${ms(p50)} (p99 ${ms(p99)})`;
+  const lines = [
+    `Machine: ${hardware.cores}.`,
+    `One fdatasync takes ${both(hardware.syncMs)}, and one round trip ${both(hardware.roundTripMs)}.`,
+  ];
+  if (slowSyncs !== undefined) {
+    const [fdatasync, dsync] = [ms(slowSyncs.fdatasyncMs), ms(slowSyncs.dsyncMs)];
+    lines.push(
+      `On a slow disk, a write takes ${fdatasync} with fdatasync, and ${dsync} with O_DSYNC.`,
+    );
+  }
+  return lines.join('\n');
+}
+
+function nameOf({ setup, call, clients }: Comparison): string {
+  return `${CALL_NAMES[call]}${SETUP_NAMES[setup]}, ${clientsOf(clients)}`;
+}
+
+function goalOf({ setup, call, clients }: Comparison): string {
+  const putGoal = setup === 'default' ? PUT_GOALS[clients] : undefined;
+  const goal = call === 'get' ? GET_GOAL : putGoal;
+  return goal === undefined ? 'none' : times(goal);
+}
+
+/** On the machine's disk, which all members share. */
+function diskRows({ comparisons }: ConsensusFigures): string[][] {
+  const puts = comparisons.filter(({ setup, call }) => setup === 'default' && call === 'put');
+  return puts.map(({ clients, turns }) => {
+    const bytes = (product: Product) => median(turns[product].map(({ diskBytes }) => diskBytes));
+    return [
+      `sent to the disk for a put, ${clientsOf(clients)}`,
+      `${(bytes('etcd') / 1024).toFixed(1)} KiB`,
+      times(bytes('Skein') / bytes('etcd')),
+      'none',
+    ];
+  });
+}
+
+/** Skein's own pause stands in the section "Fail-over: hosts". */
+function failoverRows({ failoverMs: { etcd, Skein } }: ConsensusFigures): string[][] {
+  if (etcd.length === 0) return [];
+  return [
+    [
+      'SIGKILL of the leader to the next acknowledged put',
+      `median ${median(etcd).toFixed(0)} ms, worst ${Math.max(...etcd).toFixed(0)} ms of ${etcd.length}`,
+      times(median(Skein) / median(etcd)),
+      times(FAILOVER_GOAL),
+    ],
   ];
 }
 
-function goalOf(call: string, clients: number): string {
-  if (call !== 'put') return times(GET_GOAL);
-  return PUT_GOAL_CLIENTS.includes(clients) ? `${times(1)}, p99 no worse` : 'none';
+function restartRows({ restartSeconds: { etcd, Skein }, logBytes }: ConsensusFigures): string[][] {
+  if (etcd.length === 0) return [];
+  const what = `restart with ${logBytes / 2 ** 20} MiB of log`;
+  return [[what, `${median(etcd).toFixed(1)} s`, times(median(Skein) / median(etcd)), 'none']];
 }
 
-function rateOf({ perSecond, p50Ms, p99Ms, memberCores, clientCores }: LoadFigures): string {
-  const cores = `cores ${memberCores.toFixed(1)} + ${clientCores.toFixed(1)}`;
-  return `${perSecond.toFixed(0)}/s (p50 ${p50Ms.toFixed(2)} ms, p99 ${p99Ms.toFixed(2)} ms; ${cores})`;
-}
-
-/** Puts before gets, few clients before many. */
-function byCase(left: string, right: string): number {
-  const [leftCall = '', leftClients] = left.split(' ');
-  const [rightCall = '', rightClients] = right.split(' ');
-  const calls = Object.keys(PEER_CALLS);
-  if (leftCall !== rightCall) return calls.indexOf(leftCall) - calls.indexOf(rightCall);
-  return Number(leftClients) - Number(rightClients);
-}
-
-function sizeOf(bytes: number): string {
-  return bytes >= 2 ** 30 ? `${bytes / 2 ** 30} GiB` : `${Math.round(bytes / 2 ** 20)} MiB`;
-}
-
-const times = (ratio: number): string => `${ratio.toFixed(2)} x`;
+const clientsOf = (clients: number): string => `${clients} client${clients === 1 ? '' : 's'}`;

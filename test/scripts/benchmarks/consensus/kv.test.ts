@@ -54,7 +54,7 @@ t.test('bench: every request that is answered is counted once', async (t) => {
   const result = await runKvLoad([endpoint], load);
   t.equal(result.requests, store.revision());
   t.equal(store.count('/bench/'), 50);
-  t.ok(result.p50Ms > 0 && result.p99Ms >= result.p50Ms);
+  t.ok(result.p99Ms > 0);
   await t.rejects(
     runKvLoad([endpoint], { call: 'get', clients: 1, requests: 60, keys: 60 }),
     /is not there/,
