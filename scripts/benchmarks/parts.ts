@@ -32,6 +32,9 @@ import { benchScale } from './scale/index.ts';
 
 /** Parts that need a browser, the package's builder or the tests' labs are loaded when they run. */
 export const PARTS: readonly Part[] = [
+  part('three-nodes', 'Three nodes beside Kubernetes', async (options) =>
+    (await import('./three-nodes/index.ts')).benchThreeNodes(options),
+  ),
   part('idle', 'Idle node', benchIdle),
   part('footprint', 'Memory of a whole node', async ({ quick }) =>
     (await import('./node/footprint.ts')).benchFootprint(quick),

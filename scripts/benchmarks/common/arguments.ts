@@ -65,8 +65,8 @@ ${all.map(({ command, heading }) => `  ${command.padEnd(width)}  ${heading}`).jo
   --sizes=NODESxPODS,...
            scale: other sizes than 10x1000,100x10000,1000x100000
   --kube-apiserver=PATH, --etcd=PATH
-           consensus, kubernetes, idle, everyday, scale: programs to compare with, or KUBE_APISERVER and ETCD; else
-           those of the search path, or else of conda-forge and Debian testing. kube-scheduler and
+           three-nodes, consensus, kubernetes, idle, everyday, scale: programs to compare with, or KUBE_APISERVER and
+           ETCD; else those of the search path, or else of conda-forge and Debian testing. kube-scheduler and
            kube-controller-manager are taken from beside kube-apiserver
   --kube-proxy=PATH, --coredns=PATH
            network: programs to compare with, or KUBE_PROXY and COREDNS; else those of the search path

@@ -76,9 +76,12 @@ export async function startOnHost(
   return runningOf(child, `${program} on ${host.name}`);
 }
 
-/** `command` with the priority that a node takes for itself, in a session of its own: the kernel may weigh sessions against each other. */
-export function withPriorityOfNode(command: readonly string[]): string[] {
-  const script = `echo ${PROCESS_NICE} 2>/dev/null >/proc/self/autogroup; exec nice -n ${PROCESS_NICE} "$@"`;
+/**
+ * Returns `command` with the priority that a node takes for itself, or with the value `nice`. It gets
+ * a session of its own, since the kernel may weigh sessions against each other.
+ */
+export function withPriorityOfNode(command: readonly string[], nice = PROCESS_NICE): string[] {
+  const script = `echo ${PROCESS_NICE} 2>/dev/null >/proc/self/autogroup; exec nice -n ${nice} "$@"`;
   return ['setsid', 'sh', '-c', script, 'sh', ...command];
 }
 

@@ -45,16 +45,22 @@ export type LoadOptions = {
   readonly perSecond?: number;
 };
 
-/** Sends `count` requests built by `make` over `connections` connections. Rejects when a connection breaks. */
+/**
+ * Sends `count` requests built by `make` over `connections` connections, which are spread evenly
+ * over the targets. Rejects when a connection breaks.
+ */
 export async function runLoad(
-  target: LoadTarget,
+  target: LoadTarget | readonly LoadTarget[],
   options: LoadOptions,
   make: (index: number) => LoadRequest,
 ): Promise<LoadResult> {
   const { perSecond = Number.POSITIVE_INFINITY, streams } = options;
   const connection = streams === undefined ? LoadConnection : Http2LoadConnection;
+  const targets = [target].flat();
   const connections = await Promise.all(
-    Array.from({ length: options.connections }, () => connection.open(target)),
+    Array.from({ length: options.connections }, (_, at) =>
+      connection.open(targets[at % targets.length] as LoadTarget),
+    ),
   );
   const clients = connections.flatMap((one) => new Array<typeof one>(streams ?? 1).fill(one));
   const latencies: number[] = [];

@@ -28,6 +28,8 @@ export type BenchLabOptions = {
   readonly workers?: number;
   /** Enables faults of disks and clocks. Default false. */
   readonly faults?: boolean;
+  /** Loads the images of the tests into each host's Docker. Default true. */
+  readonly images?: boolean;
   /** The `skein` that the hosts run. Default: that of this checkout. */
   readonly program?: string;
 };
@@ -43,7 +45,7 @@ const decode = (text: string): string => Buffer.from(text, 'base64').toString('u
 export async function startBenchLab(
   name: string,
   nodes: number,
-  { flags = [], workers = 0, faults = false, program }: BenchLabOptions = {},
+  { flags = [], workers = 0, faults = false, images = true, program }: BenchLabOptions = {},
 ): Promise<BenchLab> {
   const report = () => {};
   await labDown(name, report);
@@ -56,10 +58,7 @@ export async function startBenchLab(
     ...(program && { program }),
     flags: ['--log-level=warn', ...flags],
   });
-  const directory = await mkdtemp(`${tmpdir()}/skein-bench-`);
-  await writeFile(`${directory}/images.tar`, await buildImages());
-  await labLoadImage(name, `${directory}/images.tar`, report);
-  await rm(directory, { recursive: true });
+  if (images) await loadImages(name);
   const config = parse(await readFile(kubeconfig, 'utf8')) as Kubeconfig;
   const user = config.users[0]?.user;
   const stateOf = async () => {
@@ -106,4 +105,11 @@ export async function onBenchLab<T>(
   } finally {
     await lab.end();
   }
+}
+
+async function loadImages(lab: string): Promise<void> {
+  const directory = await mkdtemp(`${tmpdir()}/skein-bench-`);
+  await writeFile(`${directory}/images.tar`, await buildImages());
+  await labLoadImage(lab, `${directory}/images.tar`, () => {});
+  await rm(directory, { recursive: true });
 }

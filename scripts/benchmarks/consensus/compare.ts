@@ -6,6 +6,7 @@
 import { etcdVersion } from '../common/etcd.ts';
 import { type Hardware, measureHardware, measureSync } from '../common/hardware.ts';
 import { type BenchHosts, startBenchHosts } from '../common/hosts.ts';
+import { endOnSignal } from '../common/signals.ts';
 import { type LoadFigures, measureLoad, warmUp } from './load.ts';
 import { Group, type GroupOptions, PRODUCTS, type Product } from './peers.ts';
 import { type Call, type Plan, SLOW_SYNC_MS, type Stage } from './plan.ts';
@@ -59,14 +60,8 @@ export async function measureConsensus(
   const lab = await startBenchHosts(options.name, 3);
   const scene: Scene = { ...options, lab, plan, stage: new AsyncDisposableStack() };
   const end = () => scene.stage.disposeAsync().finally(() => lab.end());
-  const interrupted = () => void end().finally(() => process.exit(1));
-  process.once('SIGINT', interrupted).once('SIGTERM', interrupted);
-  try {
-    return await measureStages(scene);
-  } finally {
-    process.off('SIGINT', interrupted).off('SIGTERM', interrupted);
-    await end();
-  }
+  using _ = endOnSignal(end);
+  return await measureStages(scene).finally(end);
 }
 
 async function measureStages(scene: Scene): Promise<ConsensusFigures> {

@@ -126,6 +126,14 @@ export class KvClient {
   }
 }
 
+/** Returns undefined if the member does not answer. */
+export async function statusOf(endpoint: Endpoint): Promise<KvStatus | undefined> {
+  const client = await KvClient.open(endpoint).catch(() => undefined);
+  const status = await client?.status().catch(() => undefined);
+  client?.close();
+  return status;
+}
+
 export type KvLoad = {
   readonly call: 'put' | 'get';
   readonly clients: number;

@@ -6,7 +6,7 @@ import { loadIdentity } from '../../../src/mesh/identity.ts';
 import { type EtcdMember, etcdFlags } from '../common/etcd.ts';
 import type { BenchHosts, Running } from '../common/hosts.ts';
 import { launcherRuntime } from '../common/launcher.ts';
-import { type Endpoint, KvClient, type KvStatus } from './kv-client.ts';
+import { type Endpoint, statusOf } from './kv-client.ts';
 import type { MemberConfig } from './member.ts';
 
 export const PRODUCTS = ['etcd', 'Skein'] as const;
@@ -154,12 +154,4 @@ export class Group {
     const { flags } = await launcherRuntime();
     return [process.execPath, ...flags, MEMBER, JSON.stringify(config)];
   }
-}
-
-/** Undefined if it does not answer. */
-async function statusOf(endpoint: Endpoint): Promise<KvStatus | undefined> {
-  const client = await KvClient.open(endpoint).catch(() => undefined);
-  const status = await client?.status().catch(() => undefined);
-  client?.close();
-  return status;
 }

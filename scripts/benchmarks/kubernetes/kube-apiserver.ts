@@ -1,6 +1,6 @@
 /**
- * A kube-apiserver with an etcd of its own, as the peer of a Skein node: on the loopback of a lab's host, with its data on the same disk, and with the
- * same claim to the processor.
+ * A kube-apiserver with a member of etcd, as the peer of a Skein node on a lab's host. Its data is on
+ * the same disk. The API server has the priority of a node, and etcd that of a node's Raft thread.
  */
 
 import { createPublicKey } from 'node:crypto';
@@ -9,19 +9,23 @@ import { createAuthority, issueClient, issueServing } from '../../../src/api/aut
 import type { HostPlan } from '../../../src/lab/plan.ts';
 import { messageOf } from '../../../src/lib/errors.ts';
 import { runCommand } from '../../../src/lib/linux/command.ts';
-import { etcdVersion, findEtcd } from '../common/etcd.ts';
+import { THREAD_NICE } from '../../../src/lib/linux/thread-priority.ts';
+import { type EtcdMember, etcdFlags, etcdVersion, findEtcd } from '../common/etcd.ts';
 import { type Running, startOnHost, withPriorityOfNode } from '../common/hosts.ts';
 import type { LoadTarget } from '../common/http-load.ts';
+import type { Endpoint } from '../consensus/kv-client.ts';
 
 export type KubePrograms = {
   readonly apiServer: string;
   readonly etcd: string;
-  /** `kube-apiserver v1.34.3, etcd 3.4.23`. */
+  /** `kube-apiserver v1.34.3, etcd 3.5.30`. */
   readonly versions: string;
 };
 
 export type KubeApiServer = {
   readonly target: LoadTarget;
+  /** Where clients reach the member of etcd. */
+  readonly etcd: Endpoint;
   /** Of kube-apiserver, etcd and the programs that were added. */
   readonly pids: readonly number[];
   /** Paths of a directory that ends with the server, of the CA's certificate and of the key of tokens. */
@@ -38,11 +42,13 @@ export type KubeApiServerOptions = {
   readonly address?: string;
   /** Default: below the host's directory. */
   readonly etcdDirectory?: string | undefined;
+  /** The hosts of all members of etcd. Default: only this host. */
+  readonly etcdHosts?: readonly HostPlan[];
 };
 
 const HOST = '127.0.0.1';
 const API_PORT = 16_443;
-const ETCD = { client: `http://${HOST}:12379`, peer: `http://${HOST}:12380` };
+const ETCD_PORTS = { client: 12_379, peer: 12_380 };
 const RELEASE = /Kubernetes (v1\.34\.\S+)/;
 
 /**
@@ -73,7 +79,7 @@ export async function findKubePrograms(
 export async function startKubeApiServer(
   host: HostPlan,
   { apiServer, etcd }: KubePrograms,
-  { address = HOST, etcdDirectory }: KubeApiServerOptions = {},
+  { address = HOST, etcdDirectory, etcdHosts = [host] }: KubeApiServerOptions = {},
 ): Promise<KubeApiServer> {
   const directory = `${host.dir}/kubernetes`;
   await rm(directory, { recursive: true, force: true });
@@ -96,8 +102,8 @@ export async function startKubeApiServer(
   failed.promise.catch(() => {});
   let ending = false;
   const running: Running[] = [];
-  const add = async (program: string, command: readonly string[]): Promise<void> => {
-    const one = await startOnHost(host, program, withPriorityOfNode(command));
+  const add = async (program: string, command: readonly string[], nice?: number) => {
+    const one = await startOnHost(host, program, withPriorityOfNode(command, nice));
     void one.ended.then(async () => {
       if (ending) return;
       const log = await readFile(`${host.dir}/${program}.log`, 'utf8');
@@ -105,18 +111,16 @@ export async function startKubeApiServer(
     });
     running.push(one);
   };
-  await add('etcd', [
-    etcd,
-    `--data-dir=${etcdDirectory ?? directory}/etcd`,
-    `--listen-client-urls=${ETCD.client}`,
-    `--advertise-client-urls=${ETCD.client}`,
-    `--listen-peer-urls=${ETCD.peer}`,
-    `--initial-advertise-peer-urls=${ETCD.peer}`,
-    `--initial-cluster=default=${ETCD.peer}`,
-  ]);
+  const memberOf = (one: HostPlan): EtcdMember => ({
+    name: one.name,
+    directory: `${etcdDirectory ?? directory}/etcd`,
+    client: `${one.address}:${ETCD_PORTS.client}`,
+    peer: `${one.address}:${ETCD_PORTS.peer}`,
+  });
+  await add('etcd', [etcd, ...etcdFlags(memberOf(host), etcdHosts.map(memberOf))], THREAD_NICE);
   await add('kube-apiserver', [
     apiServer,
-    `--etcd-servers=${ETCD.client}`,
+    `--etcd-servers=http://${memberOf(host).client}`,
     `--bind-address=${address}`,
     `--advertise-address=${host.address}`,
     `--secure-port=${API_PORT}`,
@@ -137,6 +141,7 @@ export async function startKubeApiServer(
       cert: client.certificatePem,
       key: client.keyPem,
     },
+    etcd: { host: host.address, port: ETCD_PORTS.client },
     get pids() {
       return running.map(({ pid }) => pid);
     },

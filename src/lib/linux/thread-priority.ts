@@ -14,7 +14,7 @@ import { join } from 'node:path';
  */
 export const PROCESS_NICE = -5;
 /** Ten times the weight of PROCESS_NICE. */
-const THREAD_NICE = -15;
+export const THREAD_NICE = -15;
 
 /**
  * Raises the calling thread's priority above all other threads of this process. For a thread that
