@@ -25,7 +25,7 @@ export function stockProgram(name: string): string {
 
 /** Unpacks packages of a Debian release at the first call. Resolves with the folder of `root` and `bin`. */
 export async function debianPackages(
-  what: 'newest-kubectl' | 'oldest-kubectl' | 'patroni' | 'syslog-ng',
+  what: 'etcd' | 'newest-kubectl' | 'oldest-kubectl' | 'patroni' | 'syslog-ng',
 ): Promise<string> {
   const folder = `/var/cache/skein-test/${what}`;
   await promisify(execFile)(UNPACK, [folder, what], { env: withProxies(process.env) });
@@ -34,7 +34,7 @@ export async function debianPackages(
 
 /** Installs a program from conda-forge at the first call. Resolves with the folder of `bin`. */
 export async function condaPackages(
-  what: 'argo-cd' | 'opentofu' | 'python' | 'traefik' | 'vault',
+  what: 'argo-cd' | 'coredns' | 'kube-proxy' | 'opentofu' | 'python' | 'traefik' | 'vault',
 ): Promise<string> {
   const folder = `/var/cache/skein-test/${what}`;
   await promisify(execFile)(INSTALL_CONDA, [folder, what], { env: withProxies(process.env) });

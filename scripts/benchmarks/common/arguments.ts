@@ -64,14 +64,10 @@ ${all.map(({ command, heading }) => `  ${command.padEnd(width)}  ${heading}`).jo
   --quick  a short run that shows that a part works; api, memory, stalls and kubernetes have none
   --sizes=NODESxPODS,...
            scale: other sizes than 10x1000,100x10000,1000x100000
-  --kube-apiserver=PATH, --etcd=PATH
-           three-nodes, consensus, kubernetes, idle, everyday, scale: programs to compare with, or KUBE_APISERVER and
-           ETCD; else those of the search path, or else of conda-forge and Debian testing. kube-scheduler and
-           kube-controller-manager are taken from beside kube-apiserver
-  --kube-proxy=PATH, --coredns=PATH
-           network: programs to compare with, or KUBE_PROXY and COREDNS; else those of the search path
-  --traefik=PATH
-           ingress: the program to compare with, or TRAEFIK; else that of the search path`;
+  --kube-apiserver=PATH, --etcd=PATH, --kube-proxy=PATH, --coredns=PATH, --traefik=PATH
+           the programs to compare with; also KUBE_APISERVER, ETCD, KUBE_PROXY, COREDNS and TRAEFIK. Default: those of
+           the search path. Missing ones are installed: etcd from Debian testing, and the others from conda-forge with
+           micromamba. kube-scheduler and kube-controller-manager are taken from beside kube-apiserver`;
 }
 
 function releaseNamed(text: string): ReleaseName {

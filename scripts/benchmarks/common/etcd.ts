@@ -1,25 +1,10 @@
-/** etcd: the one of the search path, or else Debian testing's, unpacked so that no service starts. */
+/** etcd as a peer: its program, its version and its flags. */
 
-import { execFile } from 'node:child_process';
-import { promisify } from 'node:util';
-import { messageOf } from '../../../src/lib/errors.ts';
 import { runCommand } from '../../../src/lib/linux/command.ts';
-import { withProxies } from '../../lib/download-proxies.ts';
-
-const UNPACK = new URL('../../lib/unpack-debian.sh', import.meta.url).pathname;
-const FOLDER = '/var/cache/skein-test/etcd';
+import { findPeer } from './peer-program.ts';
 
 /** Returns the path of an etcd server. Downloads Debian's package if there is none. */
-export async function findEtcd(): Promise<string> {
-  const installed = await runCommand('sh', ['-c', 'command -v etcd']).catch(() => '');
-  if (installed.trim() !== '') return installed.trim();
-  try {
-    await promisify(execFile)(UNPACK, [FOLDER, 'etcd'], { env: withProxies(process.env) });
-  } catch (error) {
-    throw new Error(`there is no etcd, so put one on the PATH: ${messageOf(error)}`);
-  }
-  return `${FOLDER}/bin/etcd`;
-}
+export const findEtcd = (): Promise<string> => findPeer('etcd');
 
 /** Returns a version such as `3.5.30`. */
 export async function etcdVersion(program: string): Promise<string> {

@@ -4,6 +4,7 @@ import { readFile } from 'node:fs/promises';
 import { runCommand } from '../../../src/lib/linux/command.ts';
 import { resident } from '../api/memory.ts';
 import { startBenchLab } from '../common/lab.ts';
+import { findPeer } from '../common/peer-program.ts';
 import type { Row } from '../common/report.ts';
 import type { NetworkBenchPart } from '../network/part.ts';
 import { measureChanges, measureCreation, SITES_PER_ROUND } from './changes.ts';
@@ -28,7 +29,7 @@ const GOAL = '0.9 of the rate of bare';
 
 /** Throws if h2load or Traefik is missing. */
 export const benchIngress: NetworkBenchPart = async ({ quick, pathOf }) => {
-  const traefik = pathOf('traefik') ?? 'traefik';
+  const traefik = pathOf('traefik') ?? (await findPeer('traefik'));
   await traefikVersion(traefik);
   await runCommand('h2load', ['--version']).catch(() => {
     throw new Error('h2load is missing; install it with: apt-get install nghttp2-client');

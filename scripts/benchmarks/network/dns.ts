@@ -14,6 +14,7 @@ import { resident } from '../api/memory.ts';
 import { cpuSecondsOf, startOnHost, withPriorityOfNode } from '../common/hosts.ts';
 import { runLoad } from '../common/http-load.ts';
 import { type BenchLab, startBenchLab } from '../common/lab.ts';
+import { findPeer } from '../common/peer-program.ts';
 import type { Row } from '../common/report.ts';
 import type { ChangesJob } from './dns-changes.ts';
 import type { NetworkBenchPart } from './part.ts';
@@ -24,6 +25,8 @@ type Bench = {
   readonly host: HostPlan;
   readonly ours: Server;
   readonly peer: Server;
+  /** With its version. */
+  readonly peerName: string;
   readonly quick: boolean;
 };
 type Load = Readonly<Record<'perSecond' | 'lost' | 'cpuUs' | 'p99Ms', number>>;
@@ -58,8 +61,8 @@ const UPSTREAM_PLUGINS = `
   }`;
 
 export const benchDns: NetworkBenchPart = async ({ quick, pathOf }) => {
-  const coredns = pathOf('coredns') ?? 'coredns';
-  await runCommand(coredns, ['-version']).catch((cause: unknown) => {
+  const coredns = pathOf('coredns') ?? (await findPeer('coredns'));
+  const version = await runCommand(coredns, ['-version']).catch((cause: unknown) => {
     throw new Error('there is no CoreDNS; name one with --coredns=PATH or COREDNS', { cause });
   });
   findProgram({ program: 'dnsperf', package: 'dnsperf' });
@@ -81,7 +84,8 @@ export const benchDns: NetworkBenchPart = async ({ quick, pathOf }) => {
     const kubernetes = `kubernetes cluster.local {\nkubeconfig ${lab.kubeconfig}\n}`;
     const peer = await start(COREDNS, `${kubernetes}\nforward . ${UPSTREAM}\ncache 30`);
     const ours = { address: RESOLVER_ADDRESSES.IPv4, pid: await unboundPid(host) };
-    return await measure({ lab, host, ours, peer, quick });
+    const [peerName = ''] = version.replace('-', ' ').split('\n');
+    return await measure({ lab, host, ours, peer, peerName, quick });
   } finally {
     await lab.end();
   }
@@ -98,7 +102,7 @@ async function measure(bench: Bench): Promise<Row[]> {
       ours.push(await load(bench, bench.ours));
       peer.push(await load(bench, bench.peer));
     }
-    rows.push({ what, measured: describe(ours), peer: `CoreDNS: ${describe(peer)}`, goal: '' });
+    rows.push({ what, measured: describe(ours), peer: `${bench.peerName}: ${describe(peer)}`, goal: '' });
   }
   rows.push(...(await sizeRows(bench, SERVICES.few)));
   if (bench.quick) return rows;

@@ -11,6 +11,7 @@ import {
 } from '../../../test/agents/node/proxy/kube-proxy/kube-proxy.ts';
 import { objectsOf } from '../../../test/agents/node/proxy/kube-proxy/objects.ts';
 import { ProxyRig } from '../../../test/agents/node/proxy/kube-proxy/rig.ts';
+import { findPeer } from '../common/peer-program.ts';
 import type { Row } from '../common/report.ts';
 import type { NetworkBenchPart } from './part.ts';
 
@@ -47,7 +48,7 @@ const LOADS: readonly Load[] = [
 
 /** The part `service-traffic`. */
 export const benchServiceTraffic: NetworkBenchPart = async ({ quick, pathOf }) => {
-  const program = pathOf('kube-proxy') ?? 'kube-proxy';
+  const program = pathOf('kube-proxy') ?? (await findPeer('kube-proxy'));
   const version = await kubeProxyVersion(program);
   await runCommand('sh', ['-c', 'command -v wrk && command -v iperf3']).catch(() => {
     throw new Error('wrk or iperf3 is missing; install them with: apt-get install wrk iperf3');
