@@ -57,7 +57,14 @@ export function compareRounds(
       verdict.kind,
     ];
   });
-  const head = ['what', 'this checkout', release, 'pairs', 'cost', 'verdict'];
+  const head = [
+    'what',
+    'absolute, this checkout',
+    `absolute, ${release}`,
+    'pairs',
+    'cost',
+    'verdict',
+  ];
   return { text: tableOf(head, rows), failures };
 }
 

@@ -100,7 +100,7 @@ export async function benchApi(lab: BenchLab, where: string, goals: ApiGoals): P
       const goal = goals[verb as keyof ApiGoals];
       return WAYS.map((way) => ({
         what: `${verb.replace(/^list/, `list of ${OBJECTS}`)}, ${where}, ${way.name}`,
-        measured: textOf(
+        ...figuresOf(
           counted.flatMap((measured, at) =>
             wayOf(at + WARM_UP_ROUNDS) === way ? (measured[index] ?? []) : [],
           ),
@@ -125,13 +125,15 @@ async function measure(phase: Phase, way: Way, lab: BenchLab, bare: BareServer):
   return { result, bare: await runLoad(bare.target, options, make) };
 }
 
-function textOf(rounds: readonly Measured[]): string {
+/** The rates of these requests stand in the sections beside Kubernetes, so only the ratio is saved. */
+function figuresOf(rounds: readonly Measured[]): Pick<Row, 'measured' | 'absolute'> {
   const { result } = medianBy(rounds, (round) => round.result.perSecond);
   const { perSecond, p50Ms, p99Ms } = result;
   const text = `${perSecond.toFixed(0)}/s (p50 ${p50Ms.toFixed(1)} ms, p99 ${p99Ms.toFixed(1)} ms)`;
   const ratio = ({ result, bare }: Measured) => result.perSecond / (bare?.perSecond ?? Number.NaN);
   const middle = ratio(medianBy(rounds, ratio));
-  return Number.isNaN(middle) ? text : `${text}, ${middle.toFixed(2)} times a bare server`;
+  if (Number.isNaN(middle)) return { measured: text };
+  return { measured: `${middle.toFixed(2)} times the rate of a bare server`, absolute: text };
 }
 
 function medianBy<Item>(items: readonly Item[], by: (item: Item) => number): Item {

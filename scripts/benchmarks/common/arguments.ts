@@ -60,7 +60,7 @@ ${all.map(({ command, heading }) => `  ${command.padEnd(width)}  ${heading}`).jo
            the headline figures beside those of a release (${RELEASE_NAMES.join(', ')}), in ten minutes, or
            longer if they are noisy; exits with 1 if one is worse, is not measured or stays too noisy to tell.
            No other part runs unless it is named
-  --save   writes the tables, without goals and profiles, to docs/reference/benchmarks.md
+  --save   writes the tables, without goals and profiles, to docs/reference/benchmarks.md, and updates README.md
   --quick  a short run that shows that a part works; api, memory, stalls and kubernetes have none
   --sizes=NODESxPODS,...
            scale: other sizes than 10x1000,100x10000,1000x100000

@@ -35,6 +35,8 @@ export function reportOf(result: readonly Row[] | Report): Report {
     text: `Machine: ${describeMachine()}.\n\n${rowsTable(result)}`,
     failures: result
       .filter(({ isMissed }) => isMissed)
-      .map(({ what, measured, goal }) => `MISSED: ${what}: ${measured}; ${goal}`),
+      .map(
+        ({ what, measured, absolute = measured, goal }) => `MISSED: ${what}: ${absolute}; ${goal}`,
+      ),
   };
 }

@@ -8,7 +8,9 @@ import { condaPackages, debianPackages } from '../../../test/support/stock-progr
  * Returns the path of the program on the search path. Otherwise installs it into a cache, which
  * starts no service: etcd from Debian testing, and the others from conda-forge.
  */
-export async function findPeer(name: 'coredns' | 'etcd' | 'kube-proxy' | 'traefik'): Promise<string> {
+export async function findPeer(
+  name: 'coredns' | 'etcd' | 'kube-proxy' | 'traefik',
+): Promise<string> {
   const installed = await runCommand('sh', ['-c', `command -v ${name}`]).catch(() => '');
   if (installed.trim() !== '') return installed.trim();
   try {

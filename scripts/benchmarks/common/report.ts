@@ -11,19 +11,24 @@ export type Row = {
   readonly isMissed?: boolean;
   /** Where the profiler has found the time spent. Printed, but not saved. */
   readonly profile?: string;
+  /** The figure behind a ratio, if another section has that figure. Printed, but not saved. */
+  readonly absolute?: string;
 };
 
-/** The table of a part, with columns for peers and profiles if a row has one. */
+/** The table of a part. It has each optional column if a row has a cell for it. */
 export function rowsTable(rows: readonly Row[]): string {
-  const hasPeers = rows.some(({ peer }) => peer !== undefined);
-  const hasProfiles = rows.some(({ profile }) => profile !== undefined);
-  const complete = (cells: string[], peer = '', profile = '') => [
-    ...(hasPeers ? cells.toSpliced(2, 0, peer) : cells),
-    ...(hasProfiles ? [profile] : []),
-  ];
+  const columns = (['peer', 'absolute', 'profile'] as const).filter((column) =>
+    rows.some((row) => row[column] !== undefined),
+  );
+  const complete = (cells: string[], optional: string[]) => cells.toSpliced(2, 0, ...optional);
   return tableOf(
-    complete(['what', 'measured', 'goal'], 'peer', 'profile'),
-    rows.map((row) => complete(cellsOf(row), row.peer, row.profile)),
+    complete(['what', 'measured', 'goal'], columns),
+    rows.map((row) =>
+      complete(
+        cellsOf(row),
+        columns.map((column) => row[column] ?? ''),
+      ),
+    ),
   );
 }
 

@@ -4,7 +4,8 @@ import type { Call } from '../../../src/lab/chaos/api-client.ts';
 import { waitUntil } from '../../../src/lab/wait.ts';
 import { sampleDefinitions } from '../../lib/sample-definitions.ts';
 import { limitRow } from '../common/limits.ts';
-import type { Row } from '../common/report.ts';
+import { times } from '../common/rates.ts';
+import { median, type Row } from '../common/report.ts';
 import { longestGap, mend, rolesOf, type Scene, writeProbe } from './scene.ts';
 
 const DEFINITIONS = '/apis/apiextensions.k8s.io/v1/customresourcedefinitions';
@@ -15,7 +16,7 @@ const UPDATE: Call = {
 };
 const LONGEST_TURN = /^skein_event_loop_longest_turn_cpu\w*\{.*"consensus".*\} (\S+)$/m;
 
-/** The leader is killed in the middle of each of the three rounds. */
+/** The leader is killed in the middle of each of the three rounds, and once before each. */
 export async function* benchDefinitions(scene: Scene): AsyncGenerator<Row> {
   const { cluster, client } = scene;
   const definitions = sampleDefinitions({ count: 4, bytesMin: 250_000, bytesMax: 500_000 });
@@ -27,8 +28,10 @@ export async function* benchDefinitions(scene: Scene): AsyncGenerator<Row> {
     paths.map((path) => [path, { method: 'DELETE' }]),
   ];
   const gaps: number[] = [];
+  const plainGaps: number[] = [];
   const turns: number[] = [];
   for (const calls of rounds) {
+    plainGaps.push(await killLeader(scene));
     const { leader, followers } = await rolesOf(cluster);
     const [writer, worker] = followers;
     const work = async () => {
@@ -43,8 +46,18 @@ export async function* benchDefinitions(scene: Scene): AsyncGenerator<Row> {
     await mend(cluster);
   }
   const what = 'pause of writes: definitions of 250 to 500 kB change, and the leader is killed';
-  yield limitRow(what, gaps, { worstMs: 3000 });
+  const row = limitRow(what, gaps, { worstMs: 3000 });
+  const measured = `${times(median(gaps) / median(plainGaps))} the pause of a kill alone`;
+  yield { ...row, measured, absolute: row.measured };
   yield limitRow('longest turn (CPU) of a consensus thread meanwhile', turns, { worstMs: 200 });
+}
+
+/** Returns the pause of writes in milliseconds. */
+async function killLeader({ cluster, client }: Scene): Promise<number> {
+  const { leader, followers } = await rolesOf(cluster);
+  const gapMs = await longestGap(writeProbe(client, followers[0]), () => cluster.kill(leader));
+  await mend(cluster);
+  return gapMs;
 }
 
 /** Since the node's start. The page leaves out a thread that does not answer within a second. */

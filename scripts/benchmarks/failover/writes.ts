@@ -47,7 +47,6 @@ const diskOfLeader =
   (cluster, { leader }) =>
     cluster.disk(leader, condition);
 
-/** The first two medians are the README's. */
 const OF_HOSTS: readonly Fault[] = [
   {
     what: 'SIGKILL of the leader',

@@ -102,7 +102,12 @@ async function measure(bench: Bench): Promise<Row[]> {
       ours.push(await load(bench, bench.ours));
       peer.push(await load(bench, bench.peer));
     }
-    rows.push({ what, measured: describe(ours), peer: `${bench.peerName}: ${describe(peer)}`, goal: '' });
+    rows.push({
+      what,
+      measured: describe(ours),
+      peer: `${bench.peerName}: ${describe(peer)}`,
+      goal: '',
+    });
   }
   rows.push(...(await sizeRows(bench, SERVICES.few)));
   if (bench.quick) return rows;

@@ -53,8 +53,7 @@ export async function benchStart(quick: boolean): Promise<Row[]> {
   };
   const first = 'first `skein up`, until the node is Ready';
   return [
-    limitRow(first, own.firstMs, { medianMs: 3000 }),
-    beside(`${first}, beside a release`, 'firstMs'),
+    { ...beside(first, 'firstMs'), ...limitRow(first, own.firstMs, { medianMs: 3000 }) },
     beside('restart, until the node is Ready', 'restartMs'),
     beside('one call of `skein status`', 'statusMs'),
     ...(await installations()),

@@ -8,7 +8,10 @@ t.test('bench: every figure that has not passed fails the comparison with a rele
   }));
   const { text, failures } = compareRounds(rounds, '0.4.0');
   const lines = text.replace(/ +/g, ' ').split('\n');
-  t.equal(lines[0], '| what | this checkout | 0.4.0 | pairs | cost | verdict |');
+  t.equal(
+    lines[0],
+    '| what | absolute, this checkout | absolute, 0.4.0 | pairs | cost | verdict |',
+  );
   t.ok(
     lines.includes(
       '| gets, 16 clients | 5000 a second | 4000 a second | 3 | 0.80 x (0.80 to 0.80) | passed |',

@@ -1,18 +1,25 @@
 import { readFileSync } from 'node:fs';
 import t from 'tap';
+import { withHeadlines } from '../../../../scripts/benchmarks/common/headlines.ts';
 import { longestStallRow } from '../../../../scripts/benchmarks/common/limits.ts';
-import {
-  withResults,
-  withSection,
-  withSummary,
-} from '../../../../scripts/benchmarks/common/page.ts';
+import { withResults } from '../../../../scripts/benchmarks/common/page.ts';
 import { rowsTable } from '../../../../scripts/benchmarks/common/report.ts';
+import { withSection } from '../../../../scripts/benchmarks/common/sections.ts';
+import {
+  LOADS,
+  type Turn,
+  threeNodesTable,
+} from '../../../../scripts/benchmarks/three-nodes/table.ts';
 import { VERSION } from '../../../../src/lib/version.ts';
 
-const PAGE = readFileSync(
-  new URL('../../../../docs/reference/benchmarks.md', import.meta.url),
-  'utf8',
-);
+const read = (path: string) =>
+  readFileSync(new URL(`../../../../${path}`, import.meta.url), 'utf8');
+const PAGE = read('docs/reference/benchmarks.md');
+const README = read('README.md');
+
+/** README.md after a run that has saved `text` under `heading`. */
+const readmeAfter = (heading: string, text: string) =>
+  withHeadlines(README, withResults(PAGE, heading, { part: 'one', text }));
 
 t.test('bench: a run replaces its section and leaves the others', async (t) => {
   const text = withSection(withSection('# Benchmarks\n', 'One', 'first'), 'Two', 'second');
@@ -26,9 +33,10 @@ t.test('bench: saved results have the method, the command and the peer, but no g
   const before = '# B\n\n## One\n\nThe method.\n\nCommand: earlier\n\n| old |\n\n## Two\n\nx\n';
   const table = rowsTable([
     { what: 'put', measured: '2 ms', peer: 'etcd: 3 ms', goal: '1 ms', isMissed: true },
-    { what: 'get', measured: '1 ms', goal: '' },
+    { what: 'get', measured: '1 ms', absolute: '7 ms', goal: '' },
   ]);
   t.match(table, '| 1 ms (MISSED) |', 'the terminal shows the goal');
+  t.match(table, '| 7 ms ', 'and the figure that stands in another section');
   t.equal(
     withResults(before, 'One', { part: 'one', text: `Machine: mine.\n\n${table}` }),
     `# B
@@ -70,22 +78,30 @@ t.test('bench: the page has no goal and no line of the profiler', async (t) => {
   t.equal(PAGE.match(/.*(\bgoals?\b|\.[jt]s:\d).*/gi), null);
 });
 
-t.test('bench: the summary of the page follows its sections', async (t) => {
-  t.equal(withSummary(PAGE), PAGE);
-  const text = rowsTable([{ what: 'resident memory', measured: '7 MiB (at most)', goal: '' }]);
-  const changed = withSummary(withResults(PAGE, 'Idle node', { part: 'idle', text }));
-  t.match(changed, /\]\(#idle-node\) +\| 7 MiB +\|/);
+t.test('bench: the figures of README.md are those of the page', async (t) => {
+  t.equal(withHeadlines(README, PAGE), README);
 });
 
-t.test('bench: the summary leaves out a section only while it has no figures', async (t) => {
-  const saved = (text: string) =>
-    withSummary(withResults(PAGE, 'Memory of a whole node', { part: 'footprint', text }));
-  const table = (what: string) => rowsTable([{ what, measured: '9.5 MiB (4 of files)', goal: '' }]);
-  t.match(saved(table('PSS of an idle node with all')), /whole-node\) +\| 9.5 MiB +\|/);
-  t.notMatch(saved('No figures are recorded.'), /\(#memory-of-a-whole-node\) +\|/);
-  t.throws(() => saved(table('another row')), /has no row "PSS of an idle node"/);
+t.test('bench: README.md leaves out a section only while it has no figures', async (t) => {
+  const saved = (text: string) => readmeAfter('Pods', text);
+  const table = (what: string) => rowsTable([{ what, measured: 'p50 9 ms, p99 10 ms', goal: '' }]);
+  t.match(
+    saved(table('a pod, API call to Ready')),
+    '[p50 9 ms](docs/reference/benchmarks.md#pods)',
+  );
+  t.notMatch(saved('No figures are recorded.'), '#pods');
+  t.throws(() => saved(table('another row')), /no figure in a row "a pod, API call to Ready"/);
 });
 
-t.test("bench: the summary has the ratios to etcd's puts, not a rate", async (t) => {
-  t.equal(withSummary(PAGE).match(/beside-etcd\) +\| \d\.\d\d x +\|/g)?.length, 2);
+t.test("bench: README.md leads with three nodes' rates as ratios to Kubernetes", async (t) => {
+  const turns = Object.values(LOADS).flatMap((load, at): Turn[] => [
+    { product: 'Kubernetes', load, perSecond: 100, p99Ms: 1, cpuMs: 1 },
+    { product: 'Skein', load, perSecond: 100 * (at + 1), p99Ms: 1, cpuMs: 9 },
+  ]);
+  const readme = readmeAfter('Three nodes beside Kubernetes', threeNodesTable(turns));
+  t.strictSame(readme.match(/(?<=\| \[)[^\]]+(?=\]\(docs\/reference\/bench)/g)?.slice(0, 3), [
+    '1.00 x; 2.00 x',
+    '3.00 x; 4.00 x',
+    '5.00 x',
+  ]);
 });

@@ -23,8 +23,8 @@ t.test('bench: medians of both servers, their ratio and the goal stand in a row'
   const section = kubernetesSection(turns, 'kube-apiserver v1.34.3, etcd 3.4.23', '2 cores (one)');
   const rows = section.replaceAll(/ +/g, ' ').split('\n');
   const row = (what: string) => rows.find((line) => line.startsWith(`| ${what}`));
-  t.match(row('create, first'), /500\/s .*; 2\.00 ms.* 600\/s .*\| 1\.20 x \| none \| 0\.50 x/);
-  t.match(row('create, warm'), /500\/s .*\| 2000\/s .*\| 4\.00 x \| 4\.00 x \| 0\.25 x/);
+  t.match(row('create, first'), /500\/s .*CPU 2\.00 ms.* 600\/s .*\| 1\.20 x \| 0\.50 x \| none/);
+  t.match(row('create, warm'), /500\/s .*\| 2000\/s .*\| 4\.00 x \(.*\) \| 0\.25 x \| 4\.00 x/);
   t.match(section, 'beside kube-apiserver v1.34.3, etcd 3.4.23');
   t.equal(row('get'), undefined, 'what was not measured has no row');
 });
