@@ -354,7 +354,8 @@ export class StoreInformer<T extends KubeObject> implements Informer<T> {
   #keyOf(key: Key): ObjectKey {
     const slash = key.indexOf('/', this.#prefix.length);
     const namespace = key.slice(this.#prefix.length, slash);
-    return { ...(namespace && { namespace }), name: key.slice(slash + 1) };
+    const name = key.slice(slash + 1);
+    return namespace === '' ? { name } : { namespace, name };
   }
 
   #eventOf(event: StoreEvent): InformerEvent<T> {

@@ -171,8 +171,20 @@ export type References = {
   readonly claims: ReadonlySet<string>;
 };
 
+/** Every write of a ConfigMap, Secret or claim asks for the references of its namespace's pods. */
+const knownReferences = new WeakMap<Pod, References>();
+
 /** Names of the ConfigMaps, Secrets and claims that the pod refers to. */
 export function referencesOf(pod: Pod): References {
+  let references = knownReferences.get(pod);
+  if (references === undefined) {
+    references = findReferences(pod);
+    knownReferences.set(pod, references);
+  }
+  return references;
+}
+
+function findReferences(pod: Pod): References {
   const configMaps = new Set<string>();
   const secrets = new Set<string>();
   const claims = new Set<string>();

@@ -313,7 +313,11 @@ export class Supervisor {
   }
 
   #subscribe(): State {
-    const unsubscribe = this.#start.subscribe((message) => this.#context.self.tell(message));
+    const unsubscribe = this.#start.subscribe((message) => {
+      // Most objects concern no pod of this node. A pod that comes later reads them as they are.
+      if (message.kind === 'object-changed' && this.#usersOf(message.object).length === 0) return;
+      this.#context.self.tell(message);
+    });
     return { kind: 'online', unsubscribe };
   }
 
@@ -393,13 +397,20 @@ export class Supervisor {
     }
   }
 
-  #onObjectChanged({ kind, namespace, name }: ChangedObject): void {
-    for (const { ref, pod } of this.#actors.byUid.values()) {
-      if ((pod.metadata.namespace ?? 'default') !== namespace) continue;
-      if (!referencesOf(pod)[REFERENCE[kind]].has(name)) continue;
+  #onObjectChanged(object: ChangedObject): void {
+    for (const { ref, pod } of this.#usersOf(object)) {
       ref.tell({ kind: 'objects-changed' });
       void this.#services.checkpoints.save(pod, this.#services.objects);
     }
+  }
+
+  /** The actors whose pods refer to the object. */
+  #usersOf({ kind, namespace, name }: ChangedObject) {
+    return [...this.#actors.byUid.values()].filter(
+      ({ pod }) =>
+        (pod.metadata.namespace ?? 'default') === namespace &&
+        referencesOf(pod)[REFERENCE[kind]].has(name),
+    );
   }
 
   #onListed(containers: readonly ContainerSummary[]): void {

@@ -148,3 +148,20 @@ t.test('supervisor: pods that are admitted wait for no slot', async (t) => {
   await until('each has an actor', 5_000, async () => node.podActors().length === names.length);
   t.equal(node.podActors().length, names.length);
 });
+
+t.test('supervisor: is woken only by the ConfigMaps that its pods refer to', async (t) => {
+  const { node } = await world(t);
+  const create = (name: string) =>
+    node.client.create('ConfigMap', { metadata: { namespace: 'default', name } });
+  const container = { ...sleeper, envFrom: [{ configMapRef: { name: 'used' } }] };
+  await node.run('web', { containers: [container] });
+  const waits = (pod: Pod | undefined) =>
+    pod?.status?.containerStatuses?.[0]?.state?.waiting?.reason === 'CreateContainerConfigError';
+  await node.podUntil('web', 'waits for its ConfigMap', waits);
+  const before = node.supervisor()?.processed ?? Number.NaN;
+  const unused = 200;
+  for (let index = 0; index < unused; index++) await create(`unused-${index}`);
+  await create('used');
+  await node.podUntil('web', 'is ready', isReady);
+  t.ok((node.supervisor()?.processed ?? Number.NaN) - before < unused);
+});

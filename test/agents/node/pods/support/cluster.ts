@@ -12,7 +12,7 @@ import type { ContainerRuntime, PodNetwork } from '../../../../../agents/node/po
 import { DetailsCollector } from '../../../../../agents/node/pods/usage/details.ts';
 import type { Mounter } from '../../../../../agents/node/pods/volumes/mounter.ts';
 import { createActorSystem } from '../../../../../src/actors/system.ts';
-import type { ActorSystem } from '../../../../../src/actors/types.ts';
+import type { ActorInfo, ActorSystem } from '../../../../../src/actors/types.ts';
 import { createPermissions } from '../../../../../src/api/auth/authorization-modes.ts';
 import { createVerbs } from '../../../../../src/api/verbs/index.ts';
 import { isNotFound } from '../../../../../src/client/errors.ts';
@@ -207,8 +207,11 @@ export class TestNode {
 
   /** The uids of the pods that have an actor. */
   podActors(): string[] {
-    const supervisor = this.#system.tree().children.find(({ path }) => path.endsWith('/pods'));
-    return (supervisor?.children ?? []).map(({ path }) => basename(path));
+    return (this.supervisor()?.children ?? []).map(({ path }) => basename(path));
+  }
+
+  supervisor(): ActorInfo | undefined {
+    return this.#system.tree().children.find(({ path }) => path.endsWith('/pods'));
   }
 
   async events(name: string): Promise<KindMap['Event'][]> {
