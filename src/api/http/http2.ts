@@ -13,6 +13,7 @@ import {
   type ServerHttp2Stream,
 } from 'node:http2';
 import type { TLSSocket } from 'node:tls';
+import { type Clock, systemClock, type Timer } from '../../lib/clock.ts';
 import type { LogRefusal } from '../refusal-log.ts';
 import { HEAD_BYTES_MAX, HEADERS_MAX } from './head-limits.ts';
 
@@ -21,6 +22,8 @@ export type Http2Options = {
   readonly idleMs: number;
   readonly onRequest: (request: IncomingMessage, response: ServerResponse) => void;
   readonly logRefusal: LogRefusal;
+  /** Default: the machine's clock. */
+  readonly clock?: Clock;
 };
 
 /** As in Go's server. A client that needs more opens another connection. */
@@ -66,7 +69,7 @@ export class Http2Connections {
 
   /** Serves a connection that negotiated HTTP/2. */
   serve(socket: TLSSocket): void {
-    const { idleMs, onRequest, logRefusal } = this.#options;
+    const { idleMs, onRequest, logRefusal, clock = systemClock } = this.#options;
     const session = performServerHandshake(socket, {
       maxSessionMemory: SESSION_MEMORY_MAX,
       maxSessionRejectedStreams: REJECTED_STREAMS_MAX,
@@ -80,27 +83,26 @@ export class Http2Connections {
       },
     });
     const { remoteAddress } = socket;
-    let streams = 0;
+    const idleWatch = new IdleWatch(session, clock, idleMs);
     let abandonedBytes = 0;
+    function onStreamClose(this: ServerHttp2Stream): void {
+      idleWatch.onStreamClose();
+      if (this.aborted || this.rstCode) abandonedBytes += this.writableLength;
+      if (abandonedBytes > ABANDONED_BYTES_MAX) session.close();
+    }
     session.on('stream', (stream, headers, _flags, rawHeaders) => {
-      streams++;
-      stream.once('close', () => {
-        // The timer may have expired during a quiet stream, and a reset does not restart it.
-        if (--streams === 0) session.setTimeout(idleMs);
-        if (stream.aborted || stream.rstCode) abandonedBytes += stream.writableLength;
-        if (abandonedBytes > ABANDONED_BYTES_MAX) session.close();
-      });
-      destroyWhenClosed(stream);
+      idleWatch.onStream();
+      // A stream emits each of these events once at most. Unlike `once`, `on` with a shared
+      // function allocates nothing, and has no listener to remove.
+      stream.on('close', onStreamClose);
+      stream.on('aborted', destroyIfClosed);
+      stream.on('end', destroyIfClosed);
       const request = new Request(stream, headers, rawHeaders, socket);
       const response = new Http2ServerResponse(stream);
       // For HEAD, Node emits the response's 'close' only after `end`, even if the client has gone.
       if (request.method === 'HEAD') stream.once('close', () => response.end());
       if (headers.expect === '100-continue') response.writeContinue();
       onRequest(request as unknown as IncomingMessage, response as unknown as ServerResponse);
-    });
-    session.setTimeout(idleMs);
-    session.on('timeout', () => {
-      if (streams === 0) session.close();
     });
     session.once('connect', () => session.setLocalWindowSize(SESSION_WINDOW_BYTES));
     // A protocol error or broken connection only affects the client's own requests, and each of
@@ -120,16 +122,49 @@ export class Http2Connections {
 }
 
 /**
+ * Closes a connection that has had no stream for `idleMs`. Node's own timeout of a session would
+ * move its timer at every read and write, five times for each request.
+ */
+class IdleWatch {
+  readonly #session: ServerHttp2Session;
+  readonly #clock: Clock;
+  readonly #idleMs: number;
+  #streams = 0;
+  #lastUsedMs: number;
+  #timer: Timer;
+
+  constructor(session: ServerHttp2Session, clock: Clock, idleMs: number) {
+    this.#session = session;
+    this.#clock = clock;
+    this.#idleMs = idleMs;
+    this.#lastUsedMs = clock.monotonicMs();
+    this.#timer = clock.after(idleMs, this.#check);
+    session.once('close', () => this.#timer.cancel());
+  }
+
+  onStream(): void {
+    this.#streams++;
+  }
+
+  onStreamClose(): void {
+    if (--this.#streams === 0) this.#lastUsedMs = this.#clock.monotonicMs();
+  }
+
+  readonly #check = (): void => {
+    const unusedMs = this.#streams > 0 ? 0 : this.#clock.monotonicMs() - this.#lastUsedMs;
+    if (unusedMs >= this.#idleMs) this.#session.close();
+    else this.#timer = this.#clock.after(this.#idleMs - unusedMs, this.#check);
+  };
+}
+
+/**
  * Node keeps a stream that closed without an error code until its writes have completed, and counts
  * it against `STREAMS_MAX`. They never do if the client reset the stream, or if the last of several
- * chunks is empty, as in an empty list in protobuf.
+ * chunks is empty, as in an empty list in protobuf. The first case emits 'aborted' or 'end', and
+ * the second 'end': once a stream has closed, Node reads an unread request to its end.
  */
-function destroyWhenClosed(stream: ServerHttp2Stream): void {
-  stream.once('aborted', () => stream.destroy());
-  // Once a stream has closed, Node reads an unread request to its end.
-  stream.once('end', () => {
-    if (stream.closed && !stream.writableFinished) stream.destroy();
-  });
+function destroyIfClosed(this: ServerHttp2Stream): void {
+  if (this.closed && !this.writableFinished) this.destroy();
 }
 
 class Request extends Http2ServerRequest {

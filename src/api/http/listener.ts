@@ -156,6 +156,7 @@ export function createListener(
     idleMs: KEEP_ALIVE_MS,
     onRequest: answer,
     logRefusal,
+    clock,
   });
   const sockets = routeByProtocol(server, http2, heads);
   server.on('upgrade', (request, socket, head) => {

@@ -17,12 +17,18 @@ const MEMBERS_MAX = 16;
 export class Cohorts {
   #forming: PromiseWithResolvers<void> | undefined;
   #members = 0;
+  /** The writes between `join` and `leave`. */
+  #writes = 0;
 
   /**
    * Resolves when the cohort is full or the current turn of the event loop ends. A write never
    * waits for a later turn, because that would form a queue in front of flow control.
+   *
+   * Returns undefined if no other write is in progress. Such a write is most likely alone in its
+   * turn, and waiting for the end of the turn would cost it another turn of the event loop.
    */
-  join(): Promise<void> {
+  join(): Promise<void> | undefined {
+    if (++this.#writes === 1) return undefined;
     if (this.#forming === undefined) {
       this.#forming = Promise.withResolvers();
       atTurnEnd(this.#release);
@@ -30,6 +36,11 @@ export class Cohorts {
     const { promise } = this.#forming;
     if (++this.#members === MEMBERS_MAX) this.#release();
     return promise;
+  }
+
+  /** Must follow each `join`, when the write has ended. */
+  leave(): void {
+    this.#writes--;
   }
 
   readonly #release = (): void => {

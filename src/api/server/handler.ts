@@ -6,9 +6,7 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Duplex } from 'node:stream';
 import type { Clock } from '../../lib/clock.ts';
-import { SkeinError } from '../../lib/errors.ts';
 import type { Logger } from '../../lib/logger.ts';
-import { ShutdownSignal } from '../../lib/shutdown-signal.ts';
 import type { AuditLog, AuditTrail } from '../audit/audit-log.ts';
 import type { Authenticator } from '../auth/authenticator.ts';
 import type { Authorizer } from '../auth/authorizer.ts';
@@ -16,7 +14,6 @@ import { asksToImpersonate, impersonate } from '../auth/impersonation.ts';
 import { vouchedOf } from '../auth/vouched.ts';
 import type { ConsoleGate } from '../console/gate.ts';
 import { versionInfo } from '../discovery/version.ts';
-import { abandonBody } from '../http/body.ts';
 import { tooManyRequests, unauthorized, wrongMethod } from '../http/errors.ts';
 import type { Exchange } from '../http/exchange.ts';
 import { type HealthCheck, healthPath, serveHealth } from '../http/health.ts';
@@ -29,8 +26,9 @@ import { confineToSite } from '../sites/site-route.ts';
 import { badRequest, failure, toApiError } from '../status.ts';
 import type { UserInfo } from '../types.ts';
 import { attributesOf, methodVerb } from './attributes.ts';
-import { deadlineError, deadlineOf } from './deadline.ts';
+import { deadlineOf } from './deadline.ts';
 import type { FlowGate } from './flow-gate.ts';
+import { type RequestLimits, RequestsInProgress } from './in-progress.ts';
 import type { Router } from './router.ts';
 
 export type HandlerComponents = {
@@ -49,17 +47,7 @@ export type HandlerComponents = {
   readonly clock: Clock;
 };
 
-export type HandlerOptions = {
-  readonly skeinVersion: string;
-  /**
-   * Maximum of concurrent requests that flow control does not limit, without watches and streams.
-   */
-  readonly requestsMax: number;
-  /** Maximum of concurrent watches and streams. */
-  readonly longRequestsMax: number;
-  /** The longest deadline. The query parameter `timeout` can shorten it. */
-  readonly requestTimeoutMs: number;
-};
+export type HandlerOptions = RequestLimits & { readonly skeinVersion: string };
 
 type IncomingRequest = Pick<Exchange, 'request' | 'response' | 'path' | 'query'>;
 type OpenPath = (
@@ -78,26 +66,21 @@ export class RequestHandler implements Handler {
   readonly #components: HandlerComponents;
   readonly #options: HandlerOptions;
   readonly #version: object;
-  /** Fires when watches and streams must end. */
-  readonly #closing = new ShutdownSignal();
-  /** Fires when pending requests are aborted. */
-  readonly #cutting = new ShutdownSignal();
-  /** Requests in progress: unclassified or exempt from flow control; watches and streams. */
-  #short = 0;
-  #long = 0;
+  readonly #inProgress: RequestsInProgress;
 
   constructor(components: HandlerComponents, options: HandlerOptions) {
     this.#components = components;
     this.#options = options;
     this.#version = versionInfo(options.skeinVersion);
+    this.#inProgress = new RequestsInProgress(components.clock, options);
   }
 
   close(): void {
-    this.#closing.end();
+    this.#inProgress.close();
   }
 
   cut(): void {
-    this.#cutting.end();
+    this.#inProgress.cut();
   }
 
   async handle(
@@ -125,14 +108,14 @@ export class RequestHandler implements Handler {
     };
     const { metrics, logger } = this.#components;
     const timer = metrics.begin(asked);
-    if (this.#short >= this.#options.requestsMax) {
+    const inProgress = this.#inProgress;
+    if (inProgress.isFull) {
       sendStatus(response, tooManyRequests().status);
       metrics.end(timer, asked, labels);
       return;
     }
-    const controller = new AbortController();
     const deadline = deadlineOf(asked, this.#options.requestTimeoutMs);
-    const slot = this.#occupy(controller, asked, deadline.ms);
+    const slot = inProgress.begin(asked, timer.startMs, deadline.ms);
     let trail: AuditTrail | undefined;
     try {
       const sender = await this.#authenticate(asked, link);
@@ -145,7 +128,7 @@ export class RequestHandler implements Handler {
       const servedAs = this.#servedAs(sender, request);
       // While an authorization webhook decides on the impersonation, the webhook's own concurrency
       // limit applies, so the request stops counting toward `requestsMax`.
-      if (servedAs instanceof Promise) slot.control();
+      if (servedAs instanceof Promise) inProgress.control(slot);
       const user = servedAs instanceof Promise ? await servedAs : servedAs;
       if (user !== sender) trail?.impersonates(user);
       const exchange: Exchange = {
@@ -154,24 +137,24 @@ export class RequestHandler implements Handler {
         path,
         query,
         user,
-        signal: controller.signal,
+        signal: slot.controller.signal,
         warnings,
         upgrade,
         link,
         annotate: trail?.annotate,
         waits: timer,
         withoutDeadline: () => {
-          slot.lengthen();
+          inProgress.lengthen(slot);
           metrics.lengthen(timer, asked, labels);
         },
-        underFlowControl: slot.control,
+        underFlowControl: () => inProgress.control(slot),
       };
       if (gate?.isOfSessions(path)) await gate.serveSessions(exchange);
       else await this.#components.router.route(exchange, labels);
     } catch (error) {
       this.#fail(error, response, labels, warnings);
     } finally {
-      slot.release();
+      inProgress.end(slot);
       const elapsedMs = metrics.end(timer, asked, labels);
       const { verb, resource } = labels;
       logger.debug({ verb, resource, code: response.statusCode, elapsedMs }, 'request');
@@ -278,53 +261,6 @@ export class RequestHandler implements Handler {
     return impersonate(request, sender, this.#components.authorizer);
   }
 
-  /** Counts the request among those in progress and starts its deadline. */
-  #occupy(controller: AbortController, { request, response }: IncomingRequest, deadlineMs: number) {
-    const { clock } = this.#components;
-    const { longRequestsMax } = this.#options;
-    const expire = () => {
-      const error = deadlineError(request, deadlineMs);
-      controller.abort(error);
-      // Work that ignores the signal must not leave the client without a response.
-      sendStatus(response, toApiError(error).status);
-    };
-    const onClose = () => {
-      const error = new SkeinError('aborted', 'the client went away');
-      controller.abort(error);
-      abandonBody(request, error);
-    };
-    const onClosing = () => controller.abort(shutdownError());
-    const timer = clock.after(deadlineMs, expire);
-    response.once('close', onClose);
-    const cuttingId = this.#cutting.add(onClosing);
-    let leave: () => void = () => void this.#short--;
-    /** Set for watches and streams. */
-    let closingId: number | undefined;
-    this.#short++;
-    return {
-      control: () => {
-        leave();
-        leave = ignore;
-      },
-      lengthen: () => {
-        if (closingId !== undefined) return;
-        if (this.#long >= longRequestsMax) throw tooManyRequests();
-        leave();
-        this.#long++;
-        leave = () => void this.#long--;
-        timer.cancel();
-        closingId = this.#closing.add(onClosing);
-      },
-      release: () => {
-        timer.cancel();
-        response.off('close', onClose);
-        if (closingId !== undefined) this.#closing.delete(closingId);
-        this.#cutting.delete(cuttingId);
-        leave();
-      },
-    };
-  }
-
   #fail(
     error: unknown,
     response: ServerResponse,
@@ -360,10 +296,6 @@ function splitUrl(url: string): Pick<Exchange, 'path' | 'query'> {
   const mark = url.indexOf('?');
   if (mark < 0) return { path: url, query: Query.none };
   return { path: url.slice(0, mark), query: new Query(url.slice(mark + 1)) };
-}
-
-function shutdownError(): SkeinError {
-  return new SkeinError('aborted', 'the API server is stopping');
 }
 
 function ignore(): void {}

@@ -20,6 +20,7 @@ import type { Serving } from '../discovery/catalog.ts';
 import { DiscoveryDocuments, type Document } from '../discovery/documents.ts';
 import { appliesManifests } from '../discovery/removed-versions.ts';
 import { verbsServed } from '../discovery/resource-entries.ts';
+import type { Pass } from '../flow-control/flow-control.ts';
 import { readBody } from '../http/body.ts';
 import { decodeBody } from '../http/decode.ts';
 import { sendDocument } from '../http/documents.ts';
@@ -85,20 +86,30 @@ export class Router {
     this.#discovery = { all: documents(true), current: documents(false) };
   }
 
-  /** Serves a request; sets `labels` as soon as it is classified. Rejects with ApiError. */
-  async route(exchange: Exchange, labels: RouteLabels): Promise<void> {
+  /** Serves a request; sets `labels` as soon as it is classified. Throws or rejects with ApiError. */
+  route(exchange: Exchange, labels: RouteLabels): Promise<void> {
     const path = parsePath(exchange.path);
-    if (path.kind === 'resource') {
-      const { pending } = this.#components.catalog;
-      if (pending !== undefined) await pending;
-      labels.resource = this.#labelOf(path);
-      labels.path = path;
-      labels.verb = verbOf(exchange, path);
-      if (isSiteProxy(path)) return this.#toSite(exchange, path);
-      const backend = this.#components.aggregator?.find(path.group, path.version);
-      if (backend !== undefined) return this.#aggregated(exchange, path, backend);
-      return this.#controlled(exchange, path, labels.verb);
-    }
+    if (path.kind !== 'resource') return this.#routePath(exchange, path, labels);
+    const { pending } = this.#components.catalog;
+    if (pending === undefined) return this.#routeResource(exchange, path, labels);
+    return pending.then(() => this.#routeResource(exchange, path, labels));
+  }
+
+  #routeResource(exchange: Exchange, path: ResourcePath, labels: RouteLabels): Promise<void> {
+    labels.resource = this.#labelOf(path);
+    labels.path = path;
+    labels.verb = verbOf(exchange, path);
+    if (isSiteProxy(path)) return this.#toSite(exchange, path);
+    const backend = this.#components.aggregator?.find(path.group, path.version);
+    if (backend !== undefined) return this.#aggregated(exchange, path, backend);
+    return this.#controlled(exchange, path, labels.verb);
+  }
+
+  async #routePath(
+    exchange: Exchange,
+    path: Exclude<ApiPath, ResourcePath>,
+    labels: RouteLabels,
+  ): Promise<void> {
     labels.verb = methodVerb(exchange.request);
     labels.resource = path.kind === 'other' ? 'path' : 'discovery';
     const attributes = { user: exchange.user, verb: labels.verb, path: exchange.path };
@@ -180,22 +191,23 @@ export class Router {
       : undefined;
     // The body is read before seats are taken, so that slow senders do not block others.
     const body = bodies.arrival(exchange);
-    if (body !== undefined) {
-      await body;
-      await this.#cohorts.join();
-    }
-    const kind = catalog.find(path.group, path.version, path.plural)?.kind;
-    const entered = flows.enterResource(exchange, attributes, kind);
-    const pass = entered instanceof Promise ? await entered : entered;
+    if (body !== undefined) await body;
+    const cohort = body && this.#cohorts.join();
+    let pass: Pass | undefined;
     try {
+      if (cohort !== undefined) await cohort;
+      const kind = catalog.find(path.group, path.version, path.plural)?.kind;
+      const entered = flows.enterResource(exchange, attributes, kind);
+      pass = entered instanceof Promise ? await entered : entered;
       const leavesEarly = verb === 'watch' || verb === 'list';
-      const seated = leavesEarly ? { ...exchange, begun: () => pass.leave() } : exchange;
+      const seated = leavesEarly ? { ...exchange, begun: () => pass?.leave() } : exchange;
       if (verb !== 'watch') return await this.#resource(seated, path, { attributes, decision });
       return await flows.watching(kind, attributes.namespace, () =>
         this.#resource(seated, path, { attributes, decision }),
       );
     } finally {
-      pass.leave();
+      pass?.leave();
+      if (body !== undefined) this.#cohorts.leave();
     }
   }
 
@@ -265,7 +277,7 @@ export class Router {
     const { leaseReaders } = this.#components;
     if (leaseReaders !== undefined && readsNodeLeases(attributes))
       return leaseReaders.serve(() => resources.serve(exchange, route));
-    return resources.serve(exchange, route);
+    await resources.serve(exchange, route);
   }
 
   async #review(exchange: Exchange, path: ResourcePath, verb: string): Promise<void> {

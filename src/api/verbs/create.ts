@@ -52,7 +52,7 @@ export async function createObject(request: VerbRequest, body: unknown): Promise
   const owned = await runYielding(entriesOfCreator(maker, target, written, now), verbs.clock);
   const base = toStorageVersion(target, written);
   if (timeBudget.isSpent) await timeBudget.yieldNow();
-  return createDecoded(request, base, owned);
+  return await createDecoded(request, base, owned);
 }
 
 /**

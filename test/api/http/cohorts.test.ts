@@ -12,15 +12,26 @@ async function write(cohorts: Cohorts, name: string, steps: string[]): Promise<v
 
 t.test('cohorts: writes from separate events of one turn take each step together', async (t) => {
   const cohorts = new Cohorts();
+  cohorts.join();
   const steps: string[] = [];
   await Promise.all(['a', 'b'].map((name) => nextTurn().then(() => write(cohorts, name, steps))));
   t.strictSame(steps, ['decode a', 'decode b', 'admit a', 'admit b']);
 });
 
+t.test('cohorts: the only write in progress does not wait for the end of the turn', async (t) => {
+  const cohorts = new Cohorts();
+  t.equal(cohorts.join(), undefined);
+  t.type(cohorts.join(), Promise);
+  cohorts.leave();
+  cohorts.leave();
+  t.equal(cohorts.join(), undefined);
+});
+
 t.test('cohorts: full ones begin at once, and nobody waits for a later turn', async (t) => {
   const cohorts = new Cohorts();
+  cohorts.join();
   let begun = 0;
-  for (let count = 0; count < 100; count++) void cohorts.join().then(() => begun++);
+  for (let count = 0; count < 100; count++) void cohorts.join()?.then(() => begun++);
   await Promise.resolve();
   t.equal(begun, 96);
   await nextTurn();

@@ -3,19 +3,14 @@
 import { subscribe, unsubscribe } from 'node:diagnostics_channel';
 import { once } from 'node:events';
 import type { ServerResponse } from 'node:http';
-import {
-  type ClientHttp2Session,
-  connect,
-  constants,
-  type Http2ServerResponse,
-  type ServerHttp2Stream,
-} from 'node:http2';
+import { type ClientHttp2Session, connect, constants, type ServerHttp2Stream } from 'node:http2';
 import { type AddressInfo, createServer } from 'node:net';
 import type { TLSSocket } from 'node:tls';
 import t, { type Test } from 'tap';
 import { Http2Connections } from '../../../src/api/http/http2.ts';
 import { PROTOBUF } from '../../../src/api/http/negotiate.ts';
 import { until } from '../../support/until.ts';
+import { VirtualClock } from '../../support/virtual-clock.ts';
 import { startServer } from './harness.ts';
 import { http2Client } from './http2-client.ts';
 
@@ -24,16 +19,18 @@ const REQUESTS = 260;
 const LARGE = Buffer.alloc(16 * 1024 * 1024);
 /** This many large bodies are more than a connection may hold. */
 const LARGE_BODIES = 20;
+const IDLE_MS = 1000;
 
 /** `/` has an empty response; `respond` writes all others. */
 async function connectTo(
   t: Test,
   respond: (response: ServerResponse) => void,
-  idleMs = 600_000,
+  clock = new VirtualClock(),
 ): Promise<ClientHttp2Session> {
   const connections = new Http2Connections({
     logRefusal: () => undefined,
-    idleMs,
+    idleMs: IDLE_MS,
+    clock,
     onRequest: (request, response) => (request.url === '/' ? response.end() : respond(response)),
   });
   const listener = createServer({ noDelay: true }, (socket) =>
@@ -142,19 +139,19 @@ t.test('http2: a client at the limit keeps its connection when it replaces strea
 });
 
 t.test('http2: a connection that was in use at its first timeout closes when idle', async (t) => {
-  const idleMs = 200;
-  const timedOut = Promise.withResolvers<void>();
-  const session = await connectTo(
-    t,
-    (response) => {
-      const { stream } = response as unknown as Http2ServerResponse;
-      stream.session?.once('timeout', timedOut.resolve);
-      response.writeHead(200);
-    },
-    idleMs,
-  );
+  const clock = new VirtualClock();
+  const closed = Promise.withResolvers<void>();
+  const respond = (response: ServerResponse) =>
+    void response.writeHead(200).once('close', closed.resolve);
+  const session = await connectTo(t, respond, clock);
   const quiet = session.request({ ':path': '/quiet' });
-  await timedOut.promise;
+  await once(quiet, 'response');
+  clock.advance(1.5 * IDLE_MS);
   quiet.close(constants.NGHTTP2_CANCEL);
+  await closed.promise;
+  clock.advance(IDLE_MS - 1);
+  await new Promise((resolve) => session.ping(resolve));
+  t.notOk(session.closed, 'the idle time counts from the end of the last stream');
+  clock.advance(1);
   await t.resolves(until(() => session.destroyed));
 });
