@@ -38,7 +38,7 @@ export class Applier {
   #applied: LogIndex;
   #running = false;
   #held = false;
-  /** A page is being applied in another thread. */
+  /** The state machine has returned a promise for a page, which has not settled yet. */
   #pageUnderWay = false;
   #onIdle: (() => void)[] = [];
   #onSettled: (() => void)[] = [];

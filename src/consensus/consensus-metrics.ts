@@ -68,8 +68,8 @@ export class ConsensusMetrics {
     this.#gauges = GAUGES.map(([metric, read]) => [own.of(metric), read]);
   }
 
-  proposed(count: number): void {
-    this.#proposals.add(count);
+  proposed(): void {
+    this.#proposals.add(1);
   }
 
   observe(status: RaftStatus, pending: number): void {

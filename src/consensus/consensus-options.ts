@@ -9,7 +9,7 @@ import type { Roles } from '../mesh/link-pace.ts';
 import type { Mesh } from '../mesh/types.ts';
 import type { LevelOptions } from './level-keeper.ts';
 import type { MembershipOptions } from './membership.ts';
-import type { ProposalsOptions } from './proposals.ts';
+import type { ProposalsOptions } from './proposals/proposals.ts';
 import type { SnapshotterOptions } from './snapshot/snapshotter.ts';
 import type { SnapshotTransferOptions } from './snapshot/transfer.ts';
 import type { Storage } from './storage.ts';

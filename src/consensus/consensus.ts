@@ -5,7 +5,8 @@ import { crc32c } from '../lib/crc32c.ts';
 import type { ConsensusComponents } from './consensus-options.ts';
 import { type ConsensusOptions, timingOf } from './consensus-options.ts';
 import { NONCE_BYTES } from './lineage/lineage.ts';
-import { Member, type WitnessRole } from './member.ts';
+import { Member } from './member.ts';
+import type { WitnessRole } from './member-parts.ts';
 import { recoverState } from './open-state.ts';
 import type { ConsensusMember } from './types.ts';
 import { VersionedMachine } from './versioned-machine.ts';
@@ -54,10 +55,8 @@ export async function startMember(
     initial,
   );
   const member = new Member(
-    { ...components, stateMachine: machine, witness },
+    { ...components, raft, initial, stateMachine: machine, witness },
     options,
-    raft,
-    initial,
   );
   member.start();
   return member;

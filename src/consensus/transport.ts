@@ -155,33 +155,37 @@ export class Transport {
 
   async #receive(stream: MeshStream): Promise<void> {
     if (this.#stopped) return stream.abort();
-    const { mesh, logger } = this.#components;
     this.#inbound.add(stream);
     try {
-      for await (const frame of stream.frames) {
-        const report = decodeLineage(frame);
-        if (report !== undefined) {
-          if (!this.#stopped) this.#events.onLineage?.(stream.peer, report);
-          continue;
-        }
-        const messages = decodeMessages(frame, stream.peer, mesh.self);
-        if (typeof messages === 'string') {
-          logger.warn({ peer: stream.peer, reason: messages }, 'refused a malformed raft frame');
-          stream.abort();
-          return;
-        }
-        for (const message of messages) {
-          // Snapshots have their own protocol, which transfers their bytes first: a message without
-          // them would end the process.
-          if (message.type === 'snapshot') {
-            logger.warn({ peer: stream.peer }, 'refused a snapshot message without its bytes');
-          } else if (!this.#stopped) this.#events.onMessage(message);
-        }
-      }
+      await stream.receive((frame) => this.#take(stream, frame));
     } catch (error) {
-      logger.debug({ peer: stream.peer, reason: messageOf(error) }, 'a raft stream ended');
+      const facts = { peer: stream.peer, reason: messageOf(error) };
+      this.#components.logger.debug(facts, 'a raft stream ended');
     } finally {
       this.#inbound.delete(stream);
+    }
+  }
+
+  #take(stream: MeshStream, frame: Uint8Array): void {
+    const { mesh, logger } = this.#components;
+    const { peer } = stream;
+    const report = decodeLineage(frame);
+    if (report !== undefined) {
+      this.#events.onLineage?.(peer, report);
+      return;
+    }
+    const messages = decodeMessages(frame, peer, mesh.self);
+    if (typeof messages === 'string') {
+      logger.warn({ peer, reason: messages }, 'refused a malformed raft frame');
+      stream.abort();
+      return;
+    }
+    for (const message of messages) {
+      // Snapshots have their own protocol, which transfers their bytes first: a message without
+      // them would end the process.
+      if (message.type === 'snapshot') {
+        logger.warn({ peer }, 'refused a snapshot message without its bytes');
+      } else if (!this.#stopped) this.#events.onMessage(message);
     }
   }
 }

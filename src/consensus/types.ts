@@ -35,14 +35,21 @@ export type OnLean = (entry: Pick<CommittedEntry, 'index' | 'term'>, data: LeanD
  */
 export interface StateMachine {
   /**
-   * Applies entries in order and returns one result per entry, or a promise if the state is in
-   * another thread; `apply` is not called again before that promise settles. Never throws for bad
-   * input: that is a result.
+   * Applies entries in order and returns one result per entry. Never throws for bad input: that is
+   * a result. If it returns a promise, `apply` is not called again before that promise settles.
+   *
+   * A state in another thread returns undefined for each result, as soon as the entries are on their
+   * way there. That is enough for consensus, because all that it sends later arrives after them.
    */
   apply(
     entries: readonly CommittedEntry[],
     onLean?: OnLean,
   ): readonly unknown[] | Promise<readonly unknown[]>;
+  /**
+   * Fetches a result for which `apply` has returned undefined. Rejects if the result is not kept any
+   * more. Default: `apply` returns all results.
+   */
+  resultAt?(index: LogIndex): Promise<unknown>;
   /**
    * Returns an immutable view of the state after the last apply, which can be streamed while later
    * entries are applied, in the format of `level`.
@@ -131,8 +138,9 @@ export type MemberKind = 'replica' | 'witness';
 export interface Consensus {
   readonly nodeId: NodeId;
   /**
-   * Proposes through the leader; waits for one until `deadlineMs` (default 5000) has passed.
-   * Applied means applied on the leader.
+   * Proposes through the leader; waits for one until the deadline has passed. `applied` means
+   * committed. The local state has the entry then, unless this member lags or its disk hangs.
+   * Rejects with frame-too-large.
    */
   propose(data: Uint8Array, options?: ProposeOptions): Promise<ProposeResult>;
   /**
@@ -184,6 +192,13 @@ export interface Consensus {
 /** Consensus for a state machine in another thread; see relay/. */
 export interface ConsensusMember extends Consensus {
   /**
+   * Like `propose`, without a promise and an AbortSignal for each write. `onResult` is called once,
+   * perhaps before this returns. Throws frame-too-large.
+   */
+  submit(data: Uint8Array, options: SubmitOptions): Submission;
+  /** Ends this member as after an error of its own; see `ConsensusOptions.onFatal`. */
+  fail(error: unknown): void;
+  /**
    * Resolves with the index that a state must have applied to contain every write acknowledged
    * before the call. Rejects with no-leader.
    */
@@ -194,7 +209,21 @@ export interface ConsensusMember extends Consensus {
   onStatus(listener: () => void): void;
 }
 
+/** The default deadlines of `propose` and `readBarrier`. */
+export const PROPOSE_DEADLINE_MS = 5_000;
+export const READ_DEADLINE_MS = 5_000;
+
+export type SubmitOptions = Omit<ProposeOptions, 'signal'> & {
+  readonly onResult: (result: ProposeResult) => void;
+};
+
+export type Submission = {
+  /** Ends the proposal now, unless it has ended. One that is in flight may still take effect. */
+  withdraw(): void;
+};
+
 export type ProposeOptions = {
+  /** Default PROPOSE_DEADLINE_MS. */
   readonly deadlineMs?: number;
   /** Longest wait for a leader, within the deadline. Default: until the deadline. */
   readonly leaderWaitMs?: number;

@@ -3,6 +3,7 @@
  * that this member does not support, in the log and in snapshots.
  */
 
+import type { LogIndex } from '../../raft/types.ts';
 import type { SkeinError } from '../lib/errors.ts';
 import { decodeGroupCommand, isGroupCommand } from './group-command.ts';
 import type { CommittedEntry, OnLean, SnapshotSource, StateMachine } from './types.ts';
@@ -68,6 +69,10 @@ export class VersionedMachine implements StateMachine {
     this.#check(level);
     await this.#inner.restore(chunks, level);
     this.#setLevel(level);
+  }
+
+  async resultAt(index: LogIndex): Promise<unknown> {
+    return this.#inner.resultAt?.(index);
   }
 
   silentMs(): number {

@@ -3,11 +3,11 @@
  */
 
 import { MessageChannel } from 'node:worker_threads';
+import type { LocalMachine } from '../consensus/relay/machine-server.ts';
 import {
   type StartedConsensus,
   startRelayedConsensus,
 } from '../consensus/relay/relayed-consensus.ts';
-import type { StateMachine } from '../consensus/types.ts';
 import { releaseMemory } from '../host/release-memory.ts';
 import { systemClock as clock } from '../lib/clock.ts';
 import { messageOf, SkeinError, toSkeinError } from '../lib/errors.ts';
@@ -43,7 +43,7 @@ export interface ConsensusThread {
    */
   startConsensus(
     mesh: RelayedMesh,
-    stateMachine: StateMachine,
+    stateMachine: LocalMachine,
     settings: ConsensusStart & { readonly isLevelHeld?: () => boolean },
   ): Promise<StartedConsensus>;
   /**

@@ -129,6 +129,7 @@ calls.serve('start.consensus', async ([settings]) => {
   const started = mesh;
   const { self } = mesh;
   const stored = new StoredEntries(walDirectory(directory), clock);
+  const machine = new MachineRelay(calls, clock, stored);
   let member: ConsensusMember;
   try {
     member = await createConsensus(
@@ -145,7 +146,7 @@ calls.serve('start.consensus', async ([settings]) => {
           stored,
           onCommit: observeGroupCommits(metrics),
         }),
-        stateMachine: new MachineRelay(calls, clock, stored),
+        stateMachine: machine,
         onRoles: (roles) => {
           started.followRoles(roles);
           linkReports?.follow(roles.leader);
@@ -167,7 +168,7 @@ calls.serve('start.consensus', async ([settings]) => {
   } catch (error) {
     throw unusable(root, error);
   }
-  relayConsensus(member, calls);
+  relayConsensus(member, calls, machine);
   // Start measuring event loop turns only now. Loading code and reading the log take long turns,
   // but delay no heartbeat.
   observeTurns(metrics, 'consensus');

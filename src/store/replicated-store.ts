@@ -10,7 +10,6 @@ import { abortError, sleep } from '../lib/async.ts';
 import { backoffMs } from '../lib/backoff.ts';
 import { type Clock, systemClock } from '../lib/clock.ts';
 import { SkeinError } from '../lib/errors.ts';
-import { InFlightMap } from '../lib/in-flight-map.ts';
 import { entropyRandom, type Random } from '../lib/random.ts';
 import { type CommandResult, encodeCommand, transactionFault } from './commands.ts';
 import { type Amount, addAmounts } from './footprint.ts';
@@ -102,7 +101,9 @@ export function createReplicatedStore(
           transactOptions,
         );
         if (result.kind === 'claimed') throw unexpected(result);
-        if (result.kind === 'committed') await waitUntilReadable(result.revision, remainingMs);
+        if (result.kind === 'committed' && result.revision > state.revision()) {
+          await waitUntilReadable(result.revision, remainingMs);
+        }
         return result;
       } finally {
         pending = addAmounts(pending, growth, -1);
@@ -137,7 +138,6 @@ export function createReplicatedStore(
    * write, or reject.
    */
   async function waitUntilReadable(revision: Revision, remainingMs: number): Promise<void> {
-    if (revision <= state.revision()) return;
     await waitForRevision(revision, { deadlineMs: remainingMs }).catch(() => {});
   }
 }
@@ -154,8 +154,8 @@ class Writer {
   readonly #random: Random;
   readonly #client: string;
   readonly #deadlineMs: number;
-  /** Sequences without a result yet, in order, each with its callback for the apply here. */
-  readonly #outstanding = new InFlightMap<number, (result: CommandResult) => void>();
+  /** Sequences without a result yet, in order. */
+  readonly #outstanding = new Set<number>();
   #sequence = 0;
 
   constructor(components: ReplicatedStoreComponents, options: ReplicatedStoreOptions) {
@@ -164,55 +164,42 @@ class Writer {
     this.#random = components.random ?? entropyRandom();
     this.#client = options.clientId ?? randomUUID();
     this.#deadlineMs = options.deadlineMs ?? 10_000;
-    components.state.onResults(this.#client, (sequence, result) => {
-      this.#outstanding.get(sequence)?.(result);
-    });
   }
 
   async write(body: CommandBody, options: TransactOptions = {}): Promise<Answer> {
     const endMs = this.#clock.monotonicMs() + (options.deadlineMs ?? this.#deadlineMs);
-    await this.#learnEncryption(body, endMs, options);
+    const { state, consensus } = this.#components;
+    // A replica without an encryption record may lag: catch up first, so that no Secret is written
+    // to the log unencrypted.
+    if (body.kind === 'transaction' && state.encryption.isUncertain(body.transaction)) {
+      await consensus.readBarrier({ ...options, deadlineMs: this.#leftMs(endMs) });
+    }
     for (let attempt = 0; ; attempt++) {
       if (this.#outstanding.size >= IN_FLIGHT_MAX) {
         const text = `${IN_FLIGHT_MAX} writes of this node are in flight`;
         throw new SkeinError('proposal-dropped', text, { retryable: true });
       }
       const sequence = ++this.#sequence;
-      const applied = Promise.withResolvers<CommandResult>();
-      this.#outstanding.set(sequence, applied.resolve);
+      this.#outstanding.add(sequence);
       try {
-        const command = { data: this.#encode(body, sequence), applied: applied.promise };
-        const result = await this.#propose(command, endMs, options.signal);
-        if (result !== 'made-too-early') {
-          return { result, remainingMs: Math.max(0, endMs - this.#clock.monotonicMs()) };
-        }
+        const result = await this.#propose(this.#encode(body, sequence), endMs, options.signal);
+        if (result !== 'made-too-early') return { result, remainingMs: this.#leftMs(endMs) };
       } finally {
         this.#outstanding.delete(sequence);
       }
       // This replica lags too far. The command certainly had no effect: catch up and encode it
       // again.
-      const deadlineMs = endMs - this.#clock.monotonicMs();
+      const deadlineMs = this.#leftMs(endMs);
       if (attempt >= REMAKES_MAX || deadlineMs <= 0) {
         const text = 'the local replica is too far behind to write';
         throw new SkeinError('proposal-dropped', text, { retryable: true });
       }
-      await this.#components.consensus.readBarrier({ ...options, deadlineMs });
+      await consensus.readBarrier({ ...options, deadlineMs });
     }
   }
 
-  /**
-   * A replica without an encryption record may lag: catch up first, so that no Secret is written to
-   * the log unencrypted.
-   */
-  async #learnEncryption(
-    body: CommandBody,
-    endMs: number,
-    options: TransactOptions,
-  ): Promise<void> {
-    const { state, consensus } = this.#components;
-    if (body.kind !== 'transaction' || !state.encryption.isUncertain(body.transaction)) return;
-    const deadlineMs = Math.max(0, endMs - this.#clock.monotonicMs());
-    await consensus.readBarrier({ ...options, deadlineMs });
+  #leftMs(endMs: number): number {
+    return Math.max(0, endMs - this.#clock.monotonicMs());
   }
 
   /**
@@ -235,26 +222,20 @@ class Writer {
     );
   }
 
-  /**
-   * Resolves with the first result: the leader's, or that of the apply here. The leader's own apply
-   * may be stalled.
-   */
+  /** Proposes the same bytes until their result is known. */
   async #propose(
-    { data, applied }: { readonly data: Buffer; readonly applied: Promise<CommandResult> },
+    data: Buffer,
     endMs: number,
     signal: AbortSignal | undefined,
   ): Promise<Answer['result'] | 'made-too-early'> {
     let uncertain = false;
     for (let attempt = 0; ; attempt++) {
       if (signal?.aborted) throw abortError(signal);
-      const deadlineMs = endMs - this.#clock.monotonicMs();
-      const proposed = this.#components.consensus.propose(data, {
-        deadlineMs: Math.max(0, deadlineMs),
+      const outcome = await this.#components.consensus.propose(data, {
+        deadlineMs: this.#leftMs(endMs),
         leaderWaitMs: LEADER_WAIT_MS,
         ...(signal && { signal }),
       });
-      const seen = applied.then((result) => ({ kind: 'applied' as const, result }));
-      const outcome = await Promise.race([seen, proposed]);
       if (outcome.kind === 'applied') {
         const result = asCommandResult(outcome.result);
         if (result.kind === 'invalid') {
@@ -281,7 +262,7 @@ class Writer {
   }
 }
 
-/** The value came over the mesh from a member that runs the same apply. */
+/** The value is from the apply here, or came over the mesh from a member with the same apply. */
 function asCommandResult(value: unknown): CommandResult {
   if (typeof value === 'object' && value !== null && 'kind' in value) return value as CommandResult;
   throw new SkeinError('outcome-unknown', 'the answer to a write cannot be read');

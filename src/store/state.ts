@@ -51,9 +51,6 @@ export type StoreStateOptions = HistoryOptions & {
   readonly clusterKey?: KeySource;
 };
 
-/** Must only record the result: the state is in the middle of an apply. */
-export type OnResult = (sequence: number, result: CommandResult) => void;
-
 /**
  * The state of one replica: the state machine for consensus, a reader for the rest of the product.
  */
@@ -68,8 +65,6 @@ export class StoreState implements StateMachine, StoreReader {
   readonly #history: History;
   readonly #hub: WatchHub;
   readonly #waiters = new RevisionWaiters();
-  /** Listeners for the results of a client's commands. */
-  readonly #clients = new Map<string, OnResult>();
   readonly #clusterKey: KeySource | undefined;
   /** The current encryption of values. */
   readonly encryption: Encryption;
@@ -242,16 +237,6 @@ export class StoreState implements StateMachine, StoreReader {
   }
 
   /**
-   * Calls `listener` with the result of each command of `client` as it is applied here, whichever
-   * member leads: a command's place in the log determines its result on every replica. Returns the
-   * function that removes it.
-   */
-  onResults(client: string, listener: OnResult): () => void {
-    this.#clients.set(client, listener);
-    return () => void this.#clients.delete(client);
-  }
-
-  /**
    * For offline tools that rebuild a state: advances the revision without a write. Watches at
    * revisions that this state lacks then fail as too old, instead of mistaking new revisions for
    * those they have seen.
@@ -297,13 +282,11 @@ export class StoreState implements StateMachine, StoreReader {
     this.#appliedIndex = entry.index;
     const command = decodeCommand(entry.data);
     if (typeof command === 'string') return { kind: 'invalid', reason: command };
-    const result = this.#sessions.answer(command, entry.index, () =>
+    return this.#sessions.answer(command, entry.index, () =>
       command.kind === 'claim'
         ? this.#claim(command.name, command.term)
         : this.#open(command, entry.index),
     );
-    this.#clients.get(command.client)?.(command.sequence, result);
-    return result;
   }
 
   #open(command: Extract<Command, { readonly kind: 'transaction' }>, index: number): CommandResult {

@@ -189,7 +189,7 @@ async function converge(components: LivenessComponents, core: Set<NodeId>): Prom
     fail(components, core, `members converge: ${difference()}`);
   }
   for (const process of processesOf(components, core)) {
-    const { applied, isWitness } = process;
+    const { stateIndex: applied, isWitness } = process;
     if (isWitness) continue;
     const difference = checkers.history.difference(process.state, applied);
     if (difference === undefined) continue;
@@ -215,11 +215,14 @@ async function requireRotated(components: LivenessComponents, core: Set<NodeId>)
   fail(components, core, `a rotation ends: ${unfinished()}`);
 }
 
-/** A witness has to reach `witnessIndex` only: a distant one never catches up with a singleton. */
+/**
+ * A witness and a store have to reach `leastIndex` only: while a singleton writes, a distant witness
+ * never catches up, and a store is always a page behind.
+ */
 function whatDiffers(
   components: LivenessComponents,
   core: Set<NodeId>,
-  witnessIndex: number,
+  leastIndex: number,
 ): string | undefined {
   const leader = leaderOf(components.hosts.values())?.process;
   if (leader === undefined) return 'there is no leader';
@@ -233,8 +236,9 @@ function whatDiffers(
   for (const process of processesOf(components, core)) {
     const { id, applied } = process;
     if (!confState.voters.includes(id) && !confState.learners.includes(id)) continue;
-    const lags = process.isWitness ? applied < witnessIndex : applied !== commit;
+    const lags = process.isWitness ? applied < leastIndex : applied !== commit;
     if (lags) return `${id} applied ${applied} of ${commit}`;
+    if (process.stateIndex < leastIndex) return `the store of ${id} is at ${process.stateIndex}`;
     if (process.status.term !== term) return `${id} is in term ${process.status.term} of ${term}`;
     if (process.status.leader !== leader.id) return `${id} does not follow ${leader.id}`;
   }

@@ -222,10 +222,10 @@ const applyRetries = store('a retried write takes effect twice', [
   'if (earlier !== undefined) return earlier;',
   '',
 ]);
-const mixResults = store('a command gets the result of another', [
-  'replicated-store.ts',
-  'this.#outstanding.get(sequence)?.(result);',
-  'for (const tell of this.#outstanding.values()) tell(result);',
+const mixResults = driver('a command gets the result of another', [
+  'relay/relayed-consensus.ts',
+  'this.#machine.resultAt(answer)',
+  'this.#machine.resultAt(this.#applied)',
 ]);
 const staleFence = store('the fence accepts an older term', [
   'state.ts',
@@ -280,19 +280,19 @@ export const mutants: readonly Mutant[] = [
   readNobody,
   amidClients(seenByClients(readNobody)),
   driver('a write is acknowledged when it is proposed', [
-    'proposals.ts',
-    '      this.#placed.set((first + at) as LogIndex, { term: outcome.term, endMs, resolve });\n',
-    "      resolve({ kind: 'applied', index: (first + at), result: { kind: 'committed', revision: 1 } });\n",
+    'proposals/proposals.ts',
+    'this.#placements.add(placed, attempt);',
+    "attempt.settle({ ...placed, kind: 'applied', result: { kind: 'committed', revision: 1 } });",
   ]),
   driver('a write lost with its leader is reported as dropped', [
-    'proposals.ts',
-    "placed.resolve({ kind: 'unknown', reason: 'leadership was lost' });",
-    "placed.resolve({ kind: 'dropped', reason: 'leadership was lost' });",
+    'proposals/placements.ts',
+    'waiter.settle(unknown(reason));',
+    "waiter.settle({ kind: 'dropped', reason });",
   ]),
-  driver('a request whose response was lost is reported as refused', [
-    'forwarding.ts',
-    ': lost(messageOf(error));',
-    ": { kind: 'refused', reason: messageOf(error) };",
+  driver('a forwarded write whose stream was lost is reported as refused', [
+    'proposals/forwarder.ts',
+    'settleOnce(sent, number, unknown(reason));',
+    'settleOnce(sent, number, refused(reason));',
   ]),
   amidSnapshots(
     driver('the log is compacted before its snapshot is durable', [

@@ -31,17 +31,6 @@ function silence(cluster: TestCluster, from: TestMember, to: TestMember): void {
   cluster.network.link(from.name, to.name).state = 'silent';
 }
 
-/** A state without onResults: only the leader reports results. */
-function withoutResults(state: StoreState): StoreState {
-  return new Proxy(state, {
-    get: (target, name) => {
-      if (name === 'onResults') return () => () => {};
-      const value: unknown = Reflect.get(target, name, target);
-      return typeof value === 'function' ? value.bind(target) : value;
-    },
-  });
-}
-
 async function agree(t: Test, cluster: TestCluster): Promise<void> {
   const members = [...cluster.members.values()];
   const applied = Math.max(...members.map(({ state }) => state.appliedIndex));
@@ -76,7 +65,7 @@ t.test(
     const [writer] = cluster.followers(leader) as [TestMember];
     let asked = 0;
     const forgetful = createReplicatedStore({
-      state: withoutResults(writer.state),
+      state: writer.state,
       consensus: {
         readBarrier: (options) => writer.consensus.readBarrier(options),
         async propose(data, options) {
@@ -90,25 +79,6 @@ t.test(
     t.equal(asked, 4);
     t.equal(writer.state.get('/x/y//k')?.revision, writer.state.revision(), 'and nothing after it');
     await agree(t, cluster);
-  },
-);
-
-t.test(
-  'exactly once: a result that the leader does not tell is taken from the state here',
-  async (t) => {
-    const cluster = await group(t);
-    const leader = await cluster.leader();
-    const [writer] = cluster.followers(leader) as [TestMember];
-    const deaf = createReplicatedStore({
-      state: writer.state,
-      consensus: {
-        readBarrier: (options) => writer.consensus.readBarrier(options),
-        propose: (data, options) =>
-          writer.consensus.propose(data, options).then(() => new Promise(() => {})),
-      },
-    });
-    t.match(await deaf.transact(create('/x/y//k')), { kind: 'committed' });
-    t.match(await deaf.transact(create('/x/y//k')), { kind: 'conflict' }, 'whatever it is');
   },
 );
 

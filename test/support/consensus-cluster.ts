@@ -201,7 +201,7 @@ export class TestCluster {
 
 /** Creates a member whose state is at the other end of a connection between threads. */
 async function createRelayed(
-  components: ConsensusComponents,
+  components: ConsensusComponents & { readonly stateMachine: StoreState },
   options: ConsensusOptions,
 ): Promise<Consensus> {
   const onError = (error: unknown) => {
@@ -214,10 +214,8 @@ async function createRelayed(
   const user = { calls, stateMachine, clock, nodeId: mesh.self, onError };
   const consensus = await startRelayedConsensus(user, async () => {
     const machine = new MachineRelay(beyond, clock);
-    relayConsensus(
-      await createConsensus({ ...components, stateMachine: machine }, options),
-      beyond,
-    );
+    const member = await createConsensus({ ...components, stateMachine: machine }, options);
+    relayConsensus(member, beyond, machine);
   });
   await consensus.replayed;
   const stop = async () => {

@@ -1,9 +1,11 @@
 /** Serves consensus to the thread that uses it; relayed-consensus.ts is the other side. */
 
 import type { LogIndex, NodeId } from '../../../raft/types.ts';
+import { toSkeinError } from '../../lib/errors.ts';
 import type { ThreadCalls } from '../../lib/event-loop/thread-calls.ts';
 import type { LevelReport, MemberLevels } from '../level-keeper.ts';
-import type { ConsensusMember, ConsensusStatus, MemberKind } from '../types.ts';
+import type { ConsensusMember, ConsensusStatus, MemberKind, ProposeResult } from '../types.ts';
+import type { MachineRelay } from './machine-relay.ts';
 
 /** The status that the other thread holds a copy of, as sent. */
 export type StatusMessage = {
@@ -13,6 +15,12 @@ export type StatusMessage = {
   };
   readonly writeAgeMs: number;
 };
+
+/**
+ * The answer to a proposal. A number is the index of the applied entry, whose result the other
+ * thread has itself.
+ */
+export type ProposeAnswer = LogIndex | ProposeResult;
 
 /** Returns the current status of `consensus`. */
 function statusOf(consensus: ConsensusMember): StatusMessage {
@@ -52,8 +60,12 @@ function hasSameFields<T extends object>(one: T, other: T, except?: keyof T): bo
   return fields.every((field) => field === except || one[field] === other[field]);
 }
 
-/** Serves `consensus` over `calls` while both are open. */
-export function relayConsensus(consensus: ConsensusMember, calls: ThreadCalls): void {
+/** Serves `consensus`, whose state machine is `machine`, over `calls` while both are open. */
+export function relayConsensus(
+  consensus: ConsensusMember,
+  calls: ThreadCalls,
+  machine: Pick<MachineRelay, 'hurryIf'>,
+): void {
   let told: StatusMessage | undefined;
   const tellStatus = () => {
     const status = statusOf(consensus);
@@ -64,14 +76,10 @@ export function relayConsensus(consensus: ConsensusMember, calls: ThreadCalls): 
   consensus.onStatus(tellStatus);
   tellStatus();
   consensus.onLeadership((event) => calls.tell('consensus.leadership', event));
-  calls.serve('consensus.propose', ([data, deadlineMs, leaderWaitMs], signal) =>
-    consensus.propose(data as Uint8Array, {
-      deadlineMs: deadlineMs as number,
-      ...(typeof leaderWaitMs === 'number' && { leaderWaitMs }),
-      ...(signal && { signal }),
-    }),
-  );
-  calls.serve('consensus.position', ([deadlineMs]) => consensus.readPosition(deadlineMs as number));
+  calls.listen('machine.failed', ([code, message]) => {
+    consensus.fail(toSkeinError(String(code), String(message), false));
+  });
+  serveClients(consensus, calls, machine);
   calls.serve('consensus.transfer', ([target]) =>
     consensus.transferLeadership((target as NodeId | null) ?? undefined),
   );
@@ -82,4 +90,33 @@ export function relayConsensus(consensus: ConsensusMember, calls: ThreadCalls): 
   calls.serve('consensus.oldest', () => consensus.oldestStored());
   calls.serve('consensus.discard', ([upTo]) => consensus.discardOld(upTo as LogIndex));
   calls.serve('consensus.stop', () => consensus.stop());
+}
+
+/** Serves writes and reads, and tells `machine` which entries their callers wait for. */
+function serveClients(
+  consensus: ConsensusMember,
+  calls: ThreadCalls,
+  machine: Pick<MachineRelay, 'hurryIf'>,
+): void {
+  let proposals = 0;
+  let readPosition = 0;
+  machine.hurryIf((index) => proposals > 0 || index <= readPosition);
+  calls.serveByCallback('consensus.propose', ([data, deadlineMs, leaderWaitMs], answer) => {
+    const submission = consensus.submit(data as Uint8Array, {
+      deadlineMs: deadlineMs as number,
+      leaderWaitMs: leaderWaitMs as number,
+      onResult: (result) => {
+        proposals--;
+        const isHere = result.kind === 'applied' && result.result === undefined;
+        answer((isHere ? result.index : result) satisfies ProposeAnswer);
+      },
+    });
+    proposals++;
+    return () => submission.withdraw();
+  });
+  calls.serve('consensus.position', async ([deadlineMs]) => {
+    const position = await consensus.readPosition(deadlineMs as number);
+    readPosition = Math.max(readPosition, position);
+    return position;
+  });
 }

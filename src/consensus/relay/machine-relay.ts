@@ -1,10 +1,12 @@
 /**
- * The state machine for consensus, while the state is in another thread. Pages of entries and
- * snapshot requests are sent in order, so that a snapshot has exactly the index at which it was
- * requested. machine-server.ts is the other side.
+ * The state machine for consensus, while the state is in another thread. Pages of entries go there
+ * one way, without an answer. Snapshot requests and all other messages follow in the same order, so
+ * that a snapshot has exactly the index at which it was requested. machine-server.ts is the other
+ * side.
  */
 
-import type { Clock } from '../../lib/clock.ts';
+import type { LogIndex } from '../../../raft/types.ts';
+import type { Clock, Timer } from '../../lib/clock.ts';
 import type { ThreadCalls } from '../../lib/event-loop/thread-calls.ts';
 import type { CommittedEntry, LeanData, OnLean, SnapshotSource, StateMachine } from '../types.ts';
 import type { StoredEntries } from '../wal/stored-entries.ts';
@@ -14,6 +16,18 @@ const RECENT_ENTRIES = 2048;
 const RECENT_BYTES = 4 * 1024 * 1024;
 /** Interval of probes whether the other thread answers. */
 const PROBE_MS = 500;
+/**
+ * No further page is sent while the other thread has not confirmed this much load. That bounds the
+ * memory between the threads, and the length of the other thread's turns. An entry's load is 1, plus
+ * 1 for each LOAD_BYTES of its data.
+ */
+const WINDOW_LOAD = 256;
+const LOAD_BYTES = 4096;
+/**
+ * Waking the other thread costs more than an apply. So a page that nobody waits for, and that follows
+ * another page within this time, waits this long for further pages.
+ */
+const LINGER_MS = 10;
 
 export class MachineRelay implements StateMachine {
   readonly #calls: ThreadCalls;
@@ -27,9 +41,15 @@ export class MachineRelay implements StateMachine {
     [];
   #recentBytes = 0;
   #lastId = 0;
-  /** When the oldest unanswered call was made. */
-  #askedMs: number | undefined;
+  /** The load of all pages that were sent, and of those that the other thread has applied. */
+  #sentLoad = 0;
+  #confirmedLoad = 0;
+  /** The unanswered probe. Its answer confirms the pages that were sent before it. */
+  #probe: { readonly askedMs: number; readonly answered: Promise<void> } | undefined;
   #nextProbeMs = 0;
+  #lastPageMs = Number.NEGATIVE_INFINITY;
+  #linger: Timer | undefined;
+  #isAwaited: (index: LogIndex) => boolean = () => true;
 
   /**
    * @param stored finds the data of entries on disk, so that the log need not hold it in memory.
@@ -41,11 +61,44 @@ export class MachineRelay implements StateMachine {
     this.#stored = stored;
   }
 
-  async apply(entries: readonly CommittedEntry[], onLean?: OnLean): Promise<readonly unknown[]> {
+  /** Sets the test whether someone in the other thread waits for the page that begins at `index`. */
+  hurryIf(isAwaited: (index: LogIndex) => boolean): void {
+    this.#isAwaited = isAwaited;
+  }
+
+  apply(
+    entries: readonly CommittedEntry[],
+    onLean?: OnLean,
+  ): readonly undefined[] | Promise<readonly undefined[]> {
+    const [first] = entries;
+    if (first === undefined) return [];
+    if (this.#sentLoad - this.#confirmedLoad >= WINDOW_LOAD) {
+      return this.#ask().then(() => this.apply(entries, onLean));
+    }
     const page = entries.map(({ index, term, data }) => [index, term, data]);
-    const results = await this.#calls.call('machine.apply', [page]);
+    this.#calls.tellLater('machine.apply', page);
+    for (const { data } of entries) this.#sentLoad += 1 + Math.floor(data.length / LOAD_BYTES);
+    if (this.#sentLoad - this.#confirmedLoad >= WINDOW_LOAD / 2) this.#ask();
+    this.#sendOrLinger(first.index);
     if (onLean !== undefined) this.#release(entries, onLean);
-    return results as readonly unknown[];
+    return entries.map(() => undefined);
+  }
+
+  resultAt(index: LogIndex): Promise<unknown> {
+    return this.#calls.call('machine.result', [index]);
+  }
+
+  #sendOrLinger(index: LogIndex): void {
+    const formerMs = this.#lastPageMs;
+    this.#lastPageMs = this.#clock.monotonicMs();
+    if (this.#lastPageMs - formerMs >= LINGER_MS || this.#isAwaited(index)) {
+      this.#calls.send();
+      return;
+    }
+    this.#linger ??= this.#clock.after(LINGER_MS, () => {
+      this.#linger = undefined;
+      this.#calls.send();
+    });
   }
 
   /** Releases the data of entries that were applied a while ago. */
@@ -100,17 +153,28 @@ export class MachineRelay implements StateMachine {
     await restored;
   }
 
-  /** How long the oldest call to the other thread has been pending. */
+  /** How long the probe of the other thread has been unanswered. */
   silentMs(): number {
     const nowMs = this.#clock.monotonicMs();
-    if (this.#askedMs !== undefined) return nowMs - this.#askedMs;
-    if (nowMs < this.#nextProbeMs) return 0;
-    this.#nextProbeMs = nowMs + PROBE_MS;
-    this.#askedMs = nowMs;
-    const answered = () => {
-      this.#askedMs = undefined;
-    };
-    this.#calls.call('machine.probe', []).then(answered, answered);
+    if (this.#probe !== undefined) return nowMs - this.#probe.askedMs;
+    if (nowMs >= this.#nextProbeMs) this.#ask();
     return 0;
+  }
+
+  /** Sends a probe, unless one is unanswered. Resolves with its answer. */
+  #ask(): Promise<void> {
+    if (this.#probe !== undefined) return this.#probe.answered;
+    const askedMs = this.#clock.monotonicMs();
+    const load = this.#sentLoad;
+    const answered = this.#calls.call('machine.probe', []).then(() => {
+      this.#probe = undefined;
+      this.#confirmedLoad = load;
+    });
+    // A probe fails only if the state machine has failed or its thread has ended. It then stays
+    // unanswered, and an `apply` that waits for it rejects.
+    answered.catch(() => {});
+    this.#probe = { askedMs, answered };
+    this.#nextProbeMs = askedMs + PROBE_MS;
+    return answered;
   }
 }

@@ -6,27 +6,28 @@
 import type { LogIndex, NodeId, Term } from '../../../raft/types.ts';
 import { abortError } from '../../lib/async.ts';
 import type { Clock } from '../../lib/clock.ts';
-import { hasCode, SkeinError } from '../../lib/errors.ts';
+import { hasCode, messageOf, SkeinError } from '../../lib/errors.ts';
 import type { ThreadCalls } from '../../lib/event-loop/thread-calls.ts';
 import type { LevelReport } from '../level-keeper.ts';
 import { diskSilence } from '../read-barrier.ts';
 import type { OldestStored } from '../storage.ts';
-import type {
-  Consensus,
-  ConsensusStatus,
-  LeadershipEvent,
-  MemberKind,
-  ProposeOptions,
-  ProposeResult,
-  StateMachine,
+import {
+  type Consensus,
+  type ConsensusStatus,
+  type LeadershipEvent,
+  type MemberKind,
+  PROPOSE_DEADLINE_MS,
+  type ProposeOptions,
+  type ProposeResult,
+  READ_DEADLINE_MS,
 } from '../types.ts';
-import type { StatusMessage } from './consensus-relay.ts';
-import { serveMachine } from './machine-server.ts';
+import type { ProposeAnswer, StatusMessage } from './consensus-relay.ts';
+import { type LocalMachine, MachineServer } from './machine-server.ts';
 
 export type RelayedConsensusComponents = {
   readonly nodeId: NodeId;
   readonly calls: ThreadCalls;
-  readonly stateMachine: StateMachine;
+  readonly stateMachine: LocalMachine;
   readonly clock: Clock;
   /** Called with the error of a leadership listener. */
   readonly onError: (error: unknown) => void;
@@ -50,8 +51,6 @@ type Reader = {
   readonly reject: (error: Error) => void;
 };
 
-const PROPOSE_DEADLINE_MS = 5_000;
-const READ_DEADLINE_MS = 5_000;
 /** Deadline of one confirmation; readers have deadlines of their own. */
 const POSITION_DEADLINE_MS = 30_000;
 
@@ -74,6 +73,7 @@ class RelayedConsensus implements StartedConsensus {
   readonly replayed = this.#replay.promise;
   readonly #calls: ThreadCalls;
   readonly #clock: Clock;
+  readonly #machine: MachineServer;
   readonly #onError: (error: unknown) => void;
   readonly #listeners = new Set<(event: LeadershipEvent) => void>();
   readonly #leaderListeners = new Set<() => void>();
@@ -95,17 +95,20 @@ class RelayedConsensus implements StartedConsensus {
     this.#clock = clock;
     this.#onError = onError;
     this.#status = statusBeforeStart(nodeId);
-    serveMachine(calls, stateMachine, (index) => this.#onProgress(index));
+    this.#machine = new MachineServer(calls, stateMachine, (index) => this.#onProgress(index));
     calls.listen('consensus.status', ([message]) => this.#onStatus(message as StatusMessage));
     calls.listen('consensus.leadership', ([event]) => this.#onLeadership(event as LeadershipEvent));
   }
 
   async propose(data: Uint8Array, options: ProposeOptions = {}): Promise<ProposeResult> {
-    const { deadlineMs = PROPOSE_DEADLINE_MS, leaderWaitMs, signal } = options;
+    const { deadlineMs = PROPOSE_DEADLINE_MS, leaderWaitMs = deadlineMs, signal } = options;
     try {
       const args = [data, deadlineMs, leaderWaitMs];
-      return (await this.#calls.call('consensus.propose', args, signal)) as ProposeResult;
+      const answer = (await this.#calls.call('consensus.propose', args, signal)) as ProposeAnswer;
+      if (typeof answer !== 'number') return answer;
+      return { kind: 'applied', index: answer, result: this.#machine.resultAt(answer) };
     } catch (error) {
+      if (hasCode(error, 'outcome-unknown')) return { kind: 'unknown', reason: messageOf(error) };
       // The proposal may have been appended to the log before the caller aborted, or this node
       // began to stop.
       if (!hasCode(error, 'aborted')) throw error;
@@ -200,6 +203,7 @@ class RelayedConsensus implements StartedConsensus {
   }
 
   #onProgress(index: LogIndex): void {
+    if (this.#machine.hasFailed) return;
     this.#applied = index;
     if (this.#replayEnd !== undefined && index >= this.#replayEnd) this.#replay.resolve();
     for (const reader of this.#readers) if (reader.position <= index) reader.resolve();
@@ -219,6 +223,7 @@ class RelayedConsensus implements StartedConsensus {
   }
 
   #onLeadership(event: LeadershipEvent): void {
+    if (event.kind === 'gained' && this.#machine.hasFailed) return;
     this.#gained = event.kind === 'gained' ? event : undefined;
     for (const listener of this.#listeners) this.#notify(listener, event);
   }

@@ -14,6 +14,13 @@ import type { ThreadPort } from './thread-port.ts';
  * does.
  */
 export type CallHandler = (args: readonly unknown[], signal: AbortSignal | undefined) => unknown;
+/**
+ * Calls `answer` once, or throws. Returns the function that is called if the caller cancels first.
+ */
+export type CallbackHandler = (
+  args: readonly unknown[],
+  answer: (value: unknown) => void,
+) => () => void;
 export type TellHandler = (args: readonly unknown[]) => void;
 
 const CALL = 0;
@@ -22,6 +29,13 @@ const ANSWER = 2;
 const FAILURE = 3;
 const WITHDRAWAL = 4;
 const TELL = 5;
+
+type Call = {
+  readonly id: number;
+  readonly method: string;
+  readonly args: readonly unknown[];
+  readonly isWithdrawable: boolean;
+};
 
 type Waiting = {
   readonly resolve: (answer: unknown) => void;
@@ -32,10 +46,11 @@ type Waiting = {
 export class ThreadCalls {
   readonly #port: ThreadPort;
   readonly #handlers = new Map<string, CallHandler>();
+  readonly #callbackHandlers = new Map<string, CallbackHandler>();
   readonly #listeners = new Map<string, TellHandler>();
   readonly #waiting = new InFlightMap<number, Waiting>();
-  /** Cancellable calls of the other side that are running. */
-  readonly #served = new InFlightMap<number, AbortController>();
+  /** Cancels each cancellable call of the other side that is running. */
+  readonly #served = new InFlightMap<number, (reason: SkeinError) => void>();
   #lastId = 0;
   #ended: SkeinError | undefined;
 
@@ -53,6 +68,11 @@ export class ThreadCalls {
     this.#handlers.set(method, handler);
   }
 
+  /** Like `serve`, for a method that is too frequent for a promise and an AbortSignal per call. */
+  serveByCallback(method: string, handler: CallbackHandler): void {
+    this.#callbackHandlers.set(method, handler);
+  }
+
   /** Registers the listener for `tell` messages of `method`. */
   listen(method: string, listener: TellHandler): void {
     this.#listeners.set(method, listener);
@@ -60,6 +80,16 @@ export class ThreadCalls {
 
   tell(method: string, ...args: readonly unknown[]): void {
     if (this.#ended === undefined) this.#port.post([TELL, method, args]);
+  }
+
+  /** Like `tell`, but the message waits for the next other message, or for `send`. */
+  tellLater(method: string, ...args: readonly unknown[]): void {
+    if (this.#ended === undefined) this.#port.hold([TELL, method, args]);
+  }
+
+  /** Sends the messages of `tellLater` at the end of this turn. */
+  send(): void {
+    this.#port.send();
   }
 
   /**
@@ -110,7 +140,7 @@ export class ThreadCalls {
     this.#ended = reason;
     for (const { reject } of this.#waiting.values()) reject(reason);
     this.#waiting.clear();
-    for (const controller of this.#served.values()) controller.abort(reason);
+    for (const cancel of this.#served.values()) cancel(reason);
     this.#served.clear();
     this.#port.close();
   }
@@ -129,15 +159,19 @@ export class ThreadCalls {
         this.#settle(first as number)?.reject(errorIn(message));
         return;
       case WITHDRAWAL:
-        this.#served.get(first as number)?.abort(errorIn(message));
+        this.#served.get(first as number)?.(errorIn(message));
         return;
-      default:
-        void this.#serve(
-          first as number,
-          second as string,
-          third as readonly unknown[],
-          kind === WITHDRAWABLE_CALL,
-        );
+      default: {
+        const call = {
+          id: first as number,
+          method: second as string,
+          args: third as readonly unknown[],
+          isWithdrawable: kind === WITHDRAWABLE_CALL,
+        };
+        const handler = this.#callbackHandlers.get(call.method);
+        if (handler === undefined) void this.#serve(call);
+        else this.#serveByCallback(call, handler);
+      }
     }
   }
 
@@ -155,25 +189,37 @@ export class ThreadCalls {
     return waiting;
   }
 
-  async #serve(
-    id: number,
-    method: string,
-    args: readonly unknown[],
-    withdrawable: boolean,
-  ): Promise<void> {
-    const controller = withdrawable ? new AbortController() : undefined;
-    if (controller !== undefined) this.#served.set(id, controller);
+  async #serve({ id, method, args, isWithdrawable }: Call): Promise<void> {
+    const controller = isWithdrawable ? new AbortController() : undefined;
+    if (controller !== undefined) this.#served.set(id, (reason) => controller.abort(reason));
     try {
       const handler = this.#handlers.get(method);
       if (handler === undefined) throw new SkeinError('remote-failed', `nobody serves ${method}`);
       const answer = handler(args, controller?.signal);
       this.#port.post([ANSWER, id, answer instanceof Promise ? await answer : answer]);
     } catch (error) {
-      const { code, message, retryable } = toOperational(error, method);
-      this.#port.post([FAILURE, id, code, message, retryable]);
+      this.#refuse(id, toOperational(error, method));
     } finally {
       this.#served.delete(id);
     }
+  }
+
+  #serveByCallback({ id, method, args, isWithdrawable }: Call, handler: CallbackHandler): void {
+    let isAnswered = false;
+    try {
+      const cancel = handler(args, (value) => {
+        isAnswered = true;
+        this.#served.delete(id);
+        this.#port.post([ANSWER, id, value]);
+      });
+      if (isWithdrawable && !isAnswered) this.#served.set(id, cancel);
+    } catch (error) {
+      this.#refuse(id, toOperational(error, method));
+    }
+  }
+
+  #refuse(id: number, { code, message, retryable }: SkeinError): void {
+    this.#port.post([FAILURE, id, code, message, retryable]);
   }
 }
 

@@ -13,6 +13,10 @@ export interface ThreadPort {
    * Posts a value of plain objects, arrays, strings, numbers and bytes. Does nothing once closed.
    */
   post(message: unknown): void;
+  /** Like `post`, but the message waits for the next `post` or `send`. It keeps its place. */
+  hold(message: unknown): void;
+  /** Sends the held messages at the end of this turn. */
+  send(): void;
   /** Calls `action` when the messages posted so far are sent, before another can be posted. */
   whenSent(action: () => void): void;
   /** Sets the handler, once; earlier messages are kept for it. */
@@ -25,7 +29,9 @@ export function threadPort(port: MessagePort): ThreadPort {
   let outgoing: unknown[] = [];
   let onSent: (() => void)[] = [];
   let closed = false;
+  let isDue = false;
   const flush = () => {
+    isDue = false;
     const batch = outgoing;
     outgoing = [];
     const actions = onSent;
@@ -35,11 +41,18 @@ export function threadPort(port: MessagePort): ThreadPort {
     const bytes = encodeApart(batch);
     port.postMessage(bytes, [bytes.buffer]);
   };
+  const send = () => {
+    if (isDue || outgoing.length === 0) return;
+    isDue = true;
+    atTurnEnd(flush);
+  };
   return {
     post(message) {
       outgoing.push(message);
-      if (outgoing.length === 1) atTurnEnd(flush);
+      send();
     },
+    hold: (message) => void outgoing.push(message),
+    send,
     whenSent(action) {
       if (outgoing.length === 0) action();
       else onSent.push(action);

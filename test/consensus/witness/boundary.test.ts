@@ -3,8 +3,8 @@
 import t, { type Test } from 'tap';
 import { asIndex, asTerm, type Entry, type Message } from '../../../raft/types.ts';
 import { CONTROL_METHOD } from '../../../src/consensus/control.ts';
-import { PROPOSE_METHOD } from '../../../src/consensus/forwarding.ts';
 import { encodeMessages } from '../../../src/consensus/message-codec.ts';
+import { PROPOSE_METHOD } from '../../../src/consensus/proposals/by-request.ts';
 import {
   decodeAnswer,
   encodeChunk,

@@ -4,17 +4,17 @@
  */
 
 import type { ConfState, Entry, NodeId, SnapshotMeta } from '../../../raft/types.ts';
+import type { CommittedEntry } from '../../../src/consensus/types.ts';
 import type { CommandResult } from '../../../src/store/commands.ts';
 import type { Fail } from './failing.ts';
 import { describeConfig, describeResult, type History, type Readable } from './history.ts';
 import type { Observed } from './observed.ts';
 import { disjointQuorums } from './quorums.ts';
 
-/** One entry, applied after `applied`. */
+/** One command that a store has applied. `applied`: the index that the store's state had before. */
 export type AppliedStep = {
-  readonly entry: Entry;
+  readonly entry: CommittedEntry;
   readonly applied: number;
-  /** The result of the state machine; undefined if the entry was not for it. */
   readonly result: CommandResult | undefined;
 };
 
@@ -29,24 +29,36 @@ export class AppliedCheckers {
     this.#history = history;
   }
 
-  applies({ id, isWitness }: Observed, step: AppliedStep): void {
-    const { entry, applied, result } = step;
-    const { index, term } = entry;
-    if (index !== applied + 1) {
-      const facts = { member: id, index, applied };
+  /** Consensus counts `entry` as applied, after `applied`. The store gets a command later. */
+  delivers({ id }: Observed, entry: Entry, applied: number): void {
+    if (entry.index !== applied + 1) {
+      const facts = { member: id, index: entry.index, applied };
       this.#fail('applied alike', 'entries are applied without gaps', facts);
     }
-    const committed = this.#history.entryAt(index);
-    if (committed?.term !== term || Buffer.compare(committed.data, entry.data) !== 0) {
-      const facts = { member: id, index, term, committedTerm: committed?.term };
-      this.#fail('applied alike', 'every member applies the same entries', facts);
+    this.#requireCommitted(id, entry);
+  }
+
+  applies({ id }: Observed, { entry, applied, result }: AppliedStep): void {
+    const { index } = entry;
+    let next = applied + 1;
+    while (next < index && this.#history.outcomeAt(next) === undefined) next++;
+    if (index !== next) {
+      const facts = { member: id, index, applied };
+      this.#fail('applied alike', 'a store gets every command once, in order', facts);
     }
-    if (isWitness) return;
+    this.#requireCommitted(id, entry);
     const expected = describeResult(this.#history.outcomeAt(index)?.result);
     const found = describeResult(result);
     if (found === expected) return;
     const facts = { member: id, index, found, expected };
     this.#fail('applied once', 'a write takes effect once, and everywhere alike', facts);
+  }
+
+  #requireCommitted(id: NodeId, { index, term, data }: CommittedEntry): void {
+    const committed = this.#history.entryAt(index);
+    if (committed?.term === term && Buffer.compare(committed.data, data) === 0) return;
+    const facts = { member: id, index, term, committedTerm: committed?.term };
+    this.#fail('applied alike', 'every member applies the same entries', facts);
   }
 
   /** Records the checksum of the whole state of `member` at `index`. */

@@ -94,8 +94,12 @@ export class Checkers {
     if (index > this.history.lastIndex) this.#logs.observed(process, process.status);
   }
 
+  delivers(process: Observed, entry: Entry, applied: number): void {
+    this.#logs.applies(process, entry);
+    this.applied.delivers(process, entry, applied);
+  }
+
   applies(process: Observed, step: AppliedStep): void {
-    this.#logs.applies(process, step.entry);
     this.applied.applies(process, step);
   }
 

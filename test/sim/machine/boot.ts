@@ -4,8 +4,9 @@ import type {
   ConsensusComponents,
   ConsensusOptions,
 } from '../../../src/consensus/consensus-options.ts';
+import type { LocalMachine } from '../../../src/consensus/relay/machine-server.ts';
 import type { Storage } from '../../../src/consensus/storage.ts';
-import type { Consensus, StateMachine } from '../../../src/consensus/types.ts';
+import type { Consensus } from '../../../src/consensus/types.ts';
 import type { LevelRange } from '../../../src/consensus/versions.ts';
 import type { Witness } from '../../../src/consensus/witness/witness.ts';
 import type { Keyring } from '../../../src/encryption/keyring.ts';
@@ -37,7 +38,7 @@ export type BootComponents = Required<
 export type Replica = {
   readonly state: StoreState;
   /** `state`, observed. */
-  readonly machine: StateMachine;
+  readonly machine: LocalMachine;
   /** Undefined without encryption at rest. */
   readonly keyring: Keyring | undefined;
   readonly clientId: string;
@@ -63,10 +64,11 @@ export async function bootReplica(boot: BootComponents, replica: Replica): Promi
   const beyond = new product.ThreadCalls(far, fail);
   let witnessKeys = keyring === undefined ? FIXED_WITNESS_KEYS : [];
   const start = async () => {
+    const machine = new product.MachineRelay(beyond, clock);
     const member = await product.createConsensus(
       {
         ...componentsOf(boot),
-        stateMachine: new product.MachineRelay(beyond, clock),
+        stateMachine: machine,
         witnessKeys: () => witnessKeys,
       },
       {
@@ -75,7 +77,7 @@ export async function bootReplica(boot: BootComponents, replica: Replica): Promi
         membership: { ...options.autopilot, unfit: () => world.unfit },
       },
     );
-    product.relayConsensus(member, beyond);
+    product.relayConsensus(member, beyond, machine);
   };
   const consensus = await product.startRelayedConsensus(
     {

@@ -23,10 +23,13 @@ export type SimMeshComponents = {
   readonly connections: Connections;
   readonly clock: Clock;
   readonly owner: StreamOwner;
+  /** An old release has no stream of proposals: it forwards them, and takes them, as requests. */
+  readonly isOld: boolean;
 };
 
 /** The protocol whose frames may be treated like datagrams. */
 const DATAGRAMS = '/skein/raft/1';
+const PROPOSALS = '/skein/proposals/1';
 const packr = new Packr({ useRecords: false });
 
 export class SimMesh implements Mesh {
@@ -61,6 +64,11 @@ export class SimMesh implements Mesh {
       const other = connections.mesh(peer);
       if (other === undefined || !connections.connected(this.self, peer)) {
         reject(this.#unreachable(peer));
+        return;
+      }
+      if (protocol === PROPOSALS && (this.#components.isOld || other.#components.isOld)) {
+        world.count('proposals by request');
+        reject(new world.product.SkeinError('remote-failed', `${peer} does not serve ${protocol}`));
         return;
       }
       const lost = (error: Error) => this.owner.turn(() => reject(error));

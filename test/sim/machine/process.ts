@@ -17,14 +17,14 @@ import type {
   SnapshotMeta,
 } from '../../../raft/types.ts';
 import { decodeLineage, decodeMessages } from '../../../src/consensus/message-codec.ts';
-import type { Consensus, StateMachine } from '../../../src/consensus/types.ts';
+import type { LocalMachine } from '../../../src/consensus/relay/machine-server.ts';
+import type { Consensus } from '../../../src/consensus/types.ts';
 import type { Keyring } from '../../../src/encryption/keyring.ts';
 import type { Clock } from '../../../src/lib/clock.ts';
 import { crc32c } from '../../../src/lib/crc32c.ts';
 import { silentLogger } from '../../../src/lib/logger.ts';
 import type { Random } from '../../../src/lib/random.ts';
 import type { MeshStream } from '../../../src/mesh/types.ts';
-import type { CommandResult } from '../../../src/store/commands.ts';
 import type { StoreState } from '../../../src/store/state.ts';
 import type { Checkers } from '../checkers/checkers.ts';
 import { isCommand } from '../checkers/history.ts';
@@ -97,8 +97,11 @@ export class Process implements StreamOwner, TurnTaker, Observed {
   #busyUntilMs = 0;
   #wakeDue = false;
   readonly #pending: Entry[] = [];
+  /** The index that consensus counts as applied, and the index of the store's state. */
   #applied = 0;
-  #appliedEntry = 0;
+  #storeIndex = 0;
+  /** The index of the last command that consensus has sent to the store. */
+  #sentIndex = 0;
   #installing: SnapshotMeta | undefined;
   #led = false;
   #committed = 0;
@@ -121,7 +124,8 @@ export class Process implements StreamOwner, TurnTaker, Observed {
       historyEventsMax: options.historyEvents,
       ...(this.keyring && { clusterKey: this.keyring }),
     });
-    this.mesh = new SimMesh({ world, network, connections, clock, owner: this });
+    const isOld = components.levels.product === 'old';
+    this.mesh = new SimMesh({ world, network, connections, clock, owner: this, isOld });
     this.turn(() => void this.#boot(clock, random.fork()));
   }
 
@@ -139,6 +143,12 @@ export class Process implements StreamOwner, TurnTaker, Observed {
 
   get applied(): number {
     return this.#applied;
+  }
+
+  /** The index of `state`. It is below `applied` while commands are on their way to the store. */
+  get stateIndex(): number {
+    const isOnWay = this.#sentIndex > this.#storeIndex;
+    return isOnWay ? this.#storeIndex : Math.max(this.#applied, this.#storeIndex);
   }
 
   get installing(): boolean {
@@ -332,16 +342,18 @@ export class Process implements StreamOwner, TurnTaker, Observed {
   }
 
   /** Returns the real state machine with its inputs and results observed. */
-  #machine(): StateMachine {
+  #machine(): LocalMachine {
     const { checkers } = this.#components;
     const { state } = this;
     return {
       apply: (entries) => {
         const last = entries.at(-1)?.index ?? 0;
-        this.#appliesOthers(entries[0]?.index ?? 0);
         checkers.aboutToApply(this, last);
         const results = state.apply(entries);
-        for (const [at, entry] of entries.entries()) this.#applies(entry as Entry, results[at]);
+        for (const [at, entry] of entries.entries()) {
+          checkers.applies(this, { entry, applied: this.#storeIndex, result: results[at] });
+          this.#storeIndex = entry.index;
+        }
         if (last % DIGEST_EVERY === 0) void this.#digest(last);
         return results;
       },
@@ -372,19 +384,13 @@ export class Process implements StreamOwner, TurnTaker, Observed {
     checkers.fail('snapshot', 'what is encrypted leaves a process only encrypted', facts);
   }
 
-  #applies(entry: Entry, result: CommandResult | undefined): void {
-    this.#pending.shift();
-    this.#components.checkers.applies(this, { entry, applied: this.#appliedEntry, result });
-    this.#appliedEntry = entry.index;
-  }
-
   #watched(core: RaftNode, initial: InitialState): RaftNode {
     const { world, checkers } = this.#components;
     const { snapshot } = initial;
     this.#core = core;
     this.log = LogView.of(snapshot, this.#originals(initial.entries));
     this.#applied = snapshot.index;
-    this.#appliedEntry = snapshot.index;
+    this.#storeIndex = snapshot.index;
     this.begunAt = snapshot.index;
     checkers.started(this, knownHardState(initial), snapshot);
     return observedCore(core, {
@@ -445,23 +451,18 @@ export class Process implements StreamOwner, TurnTaker, Observed {
     if (installing?.index === index) {
       this.#installing = undefined;
       this.#applied = index;
-      this.#appliedEntry = index;
+      this.#storeIndex = index;
       world.count(this.isWitness ? 'snapshot installed by a witness' : 'snapshot installed');
       checkers.restored(this, installing);
       return;
     }
-    this.#appliesOthers(index);
-    this.#applied = index;
-  }
-
-  /** Handles entries up to `index` that no store sees: those of the group, and all on a witness. */
-  #appliesOthers(index: number): void {
-    for (let entry = this.#pending[0]; entry !== undefined; entry = this.#pending[0]) {
-      const isForStore = isCommand(entry);
-      if (entry.index > index || (isForStore && !this.isWitness)) break;
-      this.#components.checkers.aboutToApply(this, entry.index);
-      if (entry.kind === 'data' && !isForStore) this.#components.world.count('level reached');
-      this.#applies(entry, undefined);
+    for (let entry = this.#pending[0]; entry && entry.index <= index; entry = this.#pending[0]) {
+      this.#pending.shift();
+      checkers.aboutToApply(this, entry.index);
+      if (entry.kind === 'data' && !isCommand(entry)) world.count('level reached');
+      checkers.delivers(this, entry, this.#applied);
+      this.#applied = entry.index;
+      if (isCommand(entry) && !this.isWitness) this.#sentIndex = entry.index;
     }
   }
 }

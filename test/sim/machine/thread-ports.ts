@@ -27,6 +27,7 @@ class SimThreadPort implements ThreadPort {
   #other: SimThreadPort | undefined;
   #outgoing: unknown[] = [];
   #onSent: (() => void)[] = [];
+  #isDue = false;
   #arrivesMs = 0;
   #handler: (message: unknown) => void = () => {};
 
@@ -39,8 +40,18 @@ class SimThreadPort implements ThreadPort {
   }
 
   post(message: unknown): void {
+    this.hold(message);
+    this.send();
+  }
+
+  hold(message: unknown): void {
     this.#outgoing.push(message);
-    if (this.#outgoing.length === 1) this.#components.clock.soon(() => this.#flush());
+  }
+
+  send(): void {
+    if (this.#isDue || this.#outgoing.length === 0) return;
+    this.#isDue = true;
+    this.#components.clock.soon(() => this.#flush());
   }
 
   whenSent(action: () => void): void {
@@ -58,6 +69,7 @@ class SimThreadPort implements ThreadPort {
 
   #flush(): void {
     const { world, product, random, lagMs, turn } = this.#components;
+    this.#isDue = false;
     const bytes = product.encode(this.#outgoing.splice(0));
     for (const action of this.#onSent.splice(0)) action();
     const other = this.#other;
