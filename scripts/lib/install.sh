@@ -17,6 +17,8 @@ install_packages() {
   export PATH="$PATH:/usr/sbin:/sbin:/snap/bin"
   need dockerd docker.io
   need docker docker-cli
+  # A lab also works without crun, so a system without apt is not asked for it.
+  ! command -v apt-get >/dev/null || need crun crun
   need nft nftables
   [[ -e /usr/libexec/cni/ptp ]] || need /usr/lib/cni/ptp containernetworking-plugins
   need ip iproute2

@@ -186,7 +186,7 @@ export const MAY_IMPORT: Readonly<Record<string, readonly string[]>> = {
     'src/membership',
     'src/workers',
   ],
-  'src/lab': ['src/lib', 'src/faults', 'src/control', 'src/lab/hollow'],
+  'src/lab': ['src/lib', 'src/faults', 'agents', 'src/control', 'src/lab/hollow'],
   'src/sandbox': [
     'src/lib',
     'src/contracts',

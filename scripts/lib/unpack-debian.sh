@@ -6,9 +6,9 @@ set -euo pipefail
 folder=$(realpath -m -- "$1")
 case ${2:-} in
   docker)
-    suite=testing packages=(docker.io docker-registry)
-    programs=(dockerd docker-init docker-proxy containerd containerd-shim-runc-v2 runc docker-registry)
-    checks=({dockerd,containerd,runc,docker-registry}' --version')
+    suite=testing packages=(docker.io crun docker-registry)
+    programs=(dockerd docker-init docker-proxy containerd containerd-shim-runc-v2 runc crun docker-registry)
+    checks=({dockerd,containerd,runc,crun,docker-registry}' --version')
     ;;
   etcd) suite=testing packages=(etcd-server) programs=(etcd) checks=('etcd --version') ;;
   kubectl) suite=trixie packages=(kubectl) programs=(kubectl) checks=('kubectl version --client') ;;
@@ -26,7 +26,8 @@ exec 9<"$folder"
 flock 9
 
 # The programs name their libraries by absolute path, so a folder that has moved is unpacked again.
-[[ -f $folder/unpacked-at && $(<"$folder/unpacked-at") == "$folder" ]] && exit
+has_programs() { for name in "${programs[@]}"; do [[ -e $folder/bin/$name ]] || return; done; }
+[[ -f $folder/unpacked-at && $(<"$folder/unpacked-at") == "$folder" ]] && has_programs && exit
 echo "== unpacking ${packages[*]} of Debian $suite" >&2
 
 apt=$(mktemp -d)

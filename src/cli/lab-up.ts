@@ -2,6 +2,7 @@
 
 import { type Command, InvalidArgumentError } from 'commander';
 import type { FurtherCluster } from '../lab/cluster-plan.ts';
+import type { RuntimeChoice } from '../lab/host-runtime.ts';
 import type { LabUpOptions } from '../lab/lifecycle.ts';
 import { type LabFamilies, NAT_KINDS, type NatKind } from '../lab/plan.ts';
 import { SkeinError } from '../lib/errors.ts';
@@ -14,6 +15,7 @@ export type UpFlags = {
   flag?: string[];
   program?: string;
   stockDocker?: boolean;
+  runtime?: RuntimeChoice;
   dockerd?: Record<string, string>;
   containerdStore?: string[];
   faults?: boolean;
@@ -64,6 +66,11 @@ export function withUpFlags(command: Command): Command {
     .option('--program <path>', 'the `skein` that the hosts run (default: this one)', executable)
     .option('--dockerd <host=path...>', "another dockerd than the machine's", hostDockerd)
     .option('--containerd-store <host...>', 'use the containerd image store (Docker 28 or newer)')
+    .option(
+      '--runtime <name>',
+      "Docker's default runtime: crun, runc, or auto (the default: crun where it works)",
+      oneOf('auto', 'crun', 'runc'),
+    )
     .option('--stock-docker', 'run Docker as Debian installs it: with its bridge and firewall')
     .option(
       '--faults',
@@ -89,6 +96,7 @@ export function upOptionsOf(flags: UpFlags): Omit<LabUpOptions, 'report'> {
     witnessFlags: witnessFlag,
     program,
     docker: docker.stockDocker ? 'stock' : 'bare',
+    runtime: docker.runtime,
     dockerds: docker.dockerd,
     containerdStores: docker.containerdStore,
     ipFamilies,

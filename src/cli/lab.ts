@@ -3,6 +3,7 @@
 import { spawn } from 'node:child_process';
 import type { Command } from 'commander';
 import { DISK_CONDITIONS, describeDisk, parseDiskCondition } from '../lab/disk-condition.ts';
+import { describeRuntimes } from '../lab/host-runtime.ts';
 import type { LabStatus } from '../lab/index.ts';
 import { SkeinError } from '../lib/errors.ts';
 import { executable, outputOption, percent, seconds, wholeNumber } from './arguments.ts';
@@ -110,6 +111,7 @@ export function describeLab(status: LabStatus): string {
   const header = ['HOST', 'ADDRESS', 'MACHINE', 'DOCKER', 'SKEIN'];
   return [
     formatTable([...header, 'ROLE', 'TERM', 'REVISION', 'LEADER'], rows),
+    ...describeRuntimes(status.runtimes),
     ...status.hosts.flatMap(describeNat),
     ...status.cuts.map(([a, b]) => `cut: ${a} - ${b}`),
     ...status.oneWayCuts.map(([from, to]) => `cut: ${from} > ${to}, one way`),

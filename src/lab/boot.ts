@@ -8,19 +8,14 @@ import { SkeinError } from '../lib/errors.ts';
 import { exists } from '../lib/missing-files.ts';
 import { onlyCluster } from './cluster-plan.ts';
 import { ensureDataDisk } from './data-disk.ts';
+import { ensureDockerd } from './dockerd.ts';
 import { cgroupOf, startInit, waitForInit } from './host.ts';
 import { shimEnvironment } from './host-faults.ts';
 import { endOf } from './launch.ts';
 import { advertisedAddresses } from './nat-plan.ts';
 import type { HostPlan } from './plan.ts';
 import { connectPowerSwitch } from './power-switch.ts';
-import {
-  checkVisible,
-  type StartExtras,
-  startDockerd,
-  startSkein,
-  waitForDockerd,
-} from './programs.ts';
+import { checkVisible, type StartExtras, startSkein } from './programs.ts';
 import type { LabSession } from './session.ts';
 import { statusOf } from './status.ts';
 import { newToken } from './tokens.ts';
@@ -35,13 +30,7 @@ export async function bootHost(lab: LabSession, host: HostPlan): Promise<void> {
   await waitForInit(host, init);
   if (host.isWitness) return;
   if (isOff) await connectPowerSwitch(lab.plan, host, init);
-  if (!(await isAlive(lab.processesOf(host).dockerd))) {
-    await lab.saveHost(host, {
-      dockerd: await startDockerd(lab.plan, host, { ...lab.state, init }),
-    });
-  }
-  const { dockerd } = lab.processesOf(host);
-  if (dockerd) await waitForDockerd(host, { init, dockerd });
+  await ensureDockerd(lab, host);
 }
 
 /** True once the host has been part of a cluster: then `skein up` suffices to start it. */

@@ -28,7 +28,8 @@ const SYSTEM_FILES = [
   ...['apparmor', 'apparmor.d', 'modprobe.d', 'selinux', 'mke2fs.conf'],
 ];
 /** Mounts below /sys that describe the shared kernel. */
-const KERNEL_MOUNTS = ['/sys/fs/cgroup', '/sys/fs/selinux', '/sys/kernel/security'];
+const KERNEL_MOUNTS = ['/sys/fs/selinux', '/sys/kernel/security'];
+const CGROUPS = '/sys/fs/cgroup';
 /**
  * Hidden behind an empty tmpfs. A node reads its registry logins from /root/.docker whatever HOME
  * says, and would otherwise use the machine's.
@@ -99,12 +100,29 @@ function kernelMounts(): string[] {
     'mount -t proc proc proc',
     // A new sysfs lists the host's network interfaces instead of the machine's.
     'mount -t sysfs sysfs sys',
+    ...cgroupMounts(),
     ...KERNEL_MOUNTS.map((path) => `if [ -d ${path} ]; then mount --rbind ${path} .${path}; fi`),
     'mount --rbind /dev dev',
     'mount -t tmpfs -o nosuid,nodev tmpfs dev/shm',
     'if [ -d dev/mqueue ]; then mount -t mqueue mqueue dev/mqueue; fi',
     'mount -t tmpfs -o mode=755,size=64m tmpfs run',
     'mkdir run/lock',
+  ];
+}
+
+/**
+ * crun refuses a machine that has controllers both in cgroup v1 and in v2. On such a machine a host
+ * gets only the hierarchies of v1, which are the ones that Docker and Skein use there.
+ */
+function cgroupMounts(): string[] {
+  return [
+    `if grep -qs . ${CGROUPS}/unified/cgroup.controllers; then`,
+    `  mount -t tmpfs -o mode=755 tmpfs .${CGROUPS}`,
+    `  for path in ${CGROUPS}/*; do`,
+    '    if [ -L $path ]; then cp -P $path .$path',
+    `    elif [ $path != ${CGROUPS}/unified ]; then mount --bind -o X-mount.mkdir $path .$path; fi`,
+    '  done',
+    `else mount --rbind ${CGROUPS} .${CGROUPS}; fi`,
   ];
 }
 

@@ -17,6 +17,7 @@ import { releaseDataDisk } from './data-disk.ts';
 import { killHost, removeCgroups } from './host.ts';
 import { buildShim } from './host-faults.ts';
 import { endAllIn } from './host-processes.ts';
+import { describeRuntimes, type RuntimeChoice } from './host-runtime.ts';
 import { writeKubeconfig } from './kubeconfig.ts';
 import { endFaults, restoreFaults } from './link-faults.ts';
 import type { NatSite } from './nat-plan.ts';
@@ -55,6 +56,8 @@ export type LabUpOptions = LabDaemons & {
   readonly flags?: readonly string[];
   /** Default bare. */
   readonly docker?: DockerSetup;
+  /** Default auto, or that of the lab that exists. */
+  readonly runtime?: RuntimeChoice | undefined;
   /** Enable faults of disks and clocks; needs a C compiler. Default false. */
   readonly faults?: boolean;
   /** Gives each host of a new lab a data disk of this size. Default: they share the machine's. */
@@ -116,6 +119,7 @@ export async function labUp(options: LabUpOptions): Promise<string> {
       workers,
       witness: options.witness === true,
       docker,
+      runtime: options.runtime ?? 'auto',
       ...daemonsOf({ ...options, nodes }),
       faults,
       diskMib: options.diskMib,
@@ -133,6 +137,7 @@ export async function labUp(options: LabUpOptions): Promise<string> {
     await restoreFaults(lab);
     report(nodes === 1 ? 'starting Docker' : `${nodes} hosts: starting Docker on each`);
     await Promise.all(lab.plan.hosts.map((host) => bootHost(lab, host)));
+    for (const line of describeRuntimes(lab.state.runtimes)) report(line);
     await setProgram(lab, lab.plan.hosts, options.program);
     report('starting Skein');
     const starts = clustersOf(lab.plan).map((cluster) => startCluster(lab, cluster, options));
@@ -211,6 +216,10 @@ function checkSameLayout(had: LabState, options: LabUpOptions): void {
   }
   if (clusters && describeClusters(had.clusters) !== describeClusters(clusters)) {
     throw existsOtherwise(name, `with ${describeClusters(had.clusters) || 'one cluster'}`);
+  }
+  const { runtime: hadRuntime = 'runc' } = had;
+  if (options.runtime && options.runtime !== hadRuntime) {
+    throw existsOtherwise(name, `with --runtime ${hadRuntime}`);
   }
   for (const [host, path] of Object.entries(dockerds)) {
     if (had.dockerds?.[host] !== path)

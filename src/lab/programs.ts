@@ -23,9 +23,14 @@ const DOCKER_FLAGS: Readonly<Record<DockerSetup, readonly string[]>> = {
 export async function startDockerd(
   plan: LabPlan,
   host: HostPlan,
-  options: LabDaemons & { readonly init: ProcessId; readonly docker?: DockerSetup },
+  options: LabDaemons & {
+    readonly init: ProcessId;
+    readonly docker?: DockerSetup;
+    /** The path of the crun that becomes the default runtime. Default: runc stays the default. */
+    readonly crun?: string | undefined;
+  },
 ): Promise<ProcessId> {
-  const { init, docker: setup = 'bare', dockerds, containerdStores = [] } = options;
+  const { init, docker: setup = 'bare', dockerds, containerdStores = [], crun } = options;
   const other = dockerds?.[host.name];
   if (other) await checkVisible(init, '--dockerd', other);
   // After a kill the host's pid files may name other processes now.
@@ -41,6 +46,8 @@ export async function startDockerd(
       'dockerd',
       ...(containerdStores.includes(host.name) ? ['--feature=containerd-snapshotter=true'] : []),
       ...DOCKER_FLAGS[setup],
+      // Not a runtime for each container, which would give every container a shim of its own.
+      ...(crun ? [`--add-runtime=crun=${crun}`, '--default-runtime=crun'] : []),
       '--live-restore',
       `--cgroup-parent=${cgroupOf(plan, host)}`,
       '--host=unix:///var/run/docker.sock',

@@ -11,6 +11,7 @@ import { ifMissing } from '../lib/missing-files.ts';
 import { removePrivateFile, writePrivateFile } from '../lib/private-file.ts';
 import { type FurtherCluster, withClusters } from './cluster-plan.ts';
 import type { HollowSize } from './hollow-plan.ts';
+import type { HostRuntime, RuntimeChoice } from './host-runtime.ts';
 import { type NatSite, withNat } from './nat-plan.ts';
 import { checkLabName, freeIndex, type LabFamilies, type LabPlan, planLab } from './plan.ts';
 import { pause } from './wait.ts';
@@ -39,7 +40,7 @@ export type DockerSetup = 'bare' | 'stock';
 
 /** The hosts whose Docker differs from the machine's. Default none. */
 export type LabDaemons = {
-  /** By host, the absolute path of a `dockerd`; its folder also provides containerd and runc. */
+  /** By host, the absolute path of a `dockerd`; its folder also has containerd and the runtimes. */
   readonly dockerds?: Readonly<Record<string, string>> | undefined;
   /** Hosts that use the containerd image store; needs Docker 28 or newer. */
   readonly containerdStores?: readonly string[] | undefined;
@@ -76,6 +77,10 @@ export type LabState = LabDaemons & {
   readonly flags: readonly string[];
   /** Default bare. */
   readonly docker?: DockerSetup;
+  /** Default runc. */
+  readonly runtime?: RuntimeChoice;
+  /** By host, the runtime that was chosen at its first boot. */
+  readonly runtimes?: Readonly<Record<string, HostRuntime>>;
   /** Run Skein with the shim that simulates faults of disk and clock. Default false. */
   readonly faults?: boolean;
   /** The size of each host's data disk. Default: they share the machine's. */
@@ -100,6 +105,7 @@ export type NewLab = LabDaemons &
     | 'workers'
     | 'flags'
     | 'docker'
+    | 'runtime'
     | 'faults'
     | 'diskMib'
     | 'ipFamilies'

@@ -35,6 +35,8 @@ export type LabHostStatus = {
 export type LabStatus = {
   readonly name: string;
   readonly hosts: readonly LabHostStatus[];
+  /** By host, the default OCI runtime of its Docker. */
+  readonly runtimes?: LabState['runtimes'];
   readonly cuts: LabState['cuts'];
   readonly oneWayCuts: LabState['cuts'];
   readonly delays: readonly DelayRule[];
@@ -78,6 +80,7 @@ export async function labStatus(name: string): Promise<LabStatus> {
   return {
     name,
     hosts,
+    runtimes: state.runtimes,
     cuts,
     oneWayCuts,
     delays,

@@ -45,11 +45,20 @@ const DAEMONS = {
   },
 };
 
+/** crun refuses to run where it finds cgroup v2 with controllers beside v1. */
+const HIDE_CGROUP_V2 = `
+unified=/sys/fs/cgroup/unified
+if mountpoint -q $unified; then umount $unified; mount -t tmpfs tmpfs $unified; fi
+exec "$@"`;
+const FOR_CRUN = ['unshare', '--mount', '--propagation=slave', 'sh', '-ec', HIDE_CGROUP_V2, 'sh'];
+
 export type DaemonName = keyof typeof DAEMONS;
 
 export type DockerdOptions = {
   /** Default: the variable SKEIN_TEST_DOCKER, else `machine`. */
   readonly daemon?: DaemonName;
+  /** The default OCI runtime. Default: the variable SKEIN_TEST_RUNTIME, else `runc`. */
+  readonly runtime?: 'runc' | 'crun';
   /** Further settings of daemon.json. */
   readonly config?: object;
   /** Use the network namespace of this process, which must have unshared it. Default false. */
@@ -139,7 +148,14 @@ class Daemon {
     await rm(at('pid'), { force: true });
     const name = this.#options.daemon ?? process.env['SKEIN_TEST_DOCKER'] ?? 'machine';
     const { path, env, config } = DAEMONS[name as DaemonName];
-    const settings = { bridge: 'none', iptables: false, ...config, ...this.#options.config };
+    const isCrun = (this.#options.runtime ?? process.env['SKEIN_TEST_RUNTIME']) === 'crun';
+    const settings = {
+      bridge: 'none',
+      iptables: false,
+      ...(isCrun && { 'default-runtime': 'crun', runtimes: { crun: { path: 'crun' } } }),
+      ...config,
+      ...this.#options.config,
+    };
     // On a machine with a containerd of its own, dockerd uses that one.
     const namespace = `--containerd-namespace=${this.#netns}`;
     await writeFile(at('daemon.json'), JSON.stringify(settings));
@@ -148,7 +164,13 @@ class Daemon {
     const listen = ['-H', `unix://${this.socketPath}`];
     this.#process = spawn(
       'nsenter',
-      [`--net=/run/netns/${this.#netns}`, ...daemon, ...places, ...listen],
+      [
+        `--net=/run/netns/${this.#netns}`,
+        ...(isCrun ? FOR_CRUN : []),
+        ...daemon,
+        ...places,
+        ...listen,
+      ],
       {
         stdio: ['ignore', 'ignore', 'pipe'],
         env: { ...process.env, ...env, PATH: `${path}:${process.env['PATH']}` },

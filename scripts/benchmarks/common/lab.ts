@@ -3,6 +3,7 @@
 import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { parse } from 'yaml';
+import type { RuntimeChoice } from '../../../src/lab/host-runtime.ts';
 import { controlSocketOf, labDown, labLoadImage, labUp } from '../../../src/lab/index.ts';
 import { planOf, readState } from '../../../src/lab/state.ts';
 import { buildImages } from '../../lib/images.ts';
@@ -32,6 +33,8 @@ export type BenchLabOptions = {
   readonly images?: boolean;
   /** The `skein` that the hosts run. Default: that of this checkout. */
   readonly program?: string;
+  /** Docker's default runtime. Default auto. */
+  readonly runtime?: RuntimeChoice;
 };
 
 type Kubeconfig = {
@@ -45,7 +48,7 @@ const decode = (text: string): string => Buffer.from(text, 'base64').toString('u
 export async function startBenchLab(
   name: string,
   nodes: number,
-  { flags = [], workers = 0, faults = false, images = true, program }: BenchLabOptions = {},
+  { flags = [], workers = 0, faults = false, images = true, program, runtime }: BenchLabOptions = {},
 ): Promise<BenchLab> {
   const report = () => {};
   await labDown(name, report);
@@ -55,6 +58,7 @@ export async function startBenchLab(
     workers,
     report,
     faults,
+    runtime,
     ...(program && { program }),
     flags: ['--log-level=warn', ...flags],
   });

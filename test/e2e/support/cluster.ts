@@ -13,6 +13,7 @@ import type { NodeStatusReport } from '../../../src/control/types.ts';
 import { LOOP_HANG_CPU_MS, longStalls } from '../../../src/lab/access.ts';
 import { LabCluster, type Output, outputOf } from '../../../src/lab/cluster.ts';
 import type { FurtherCluster } from '../../../src/lab/cluster-plan.ts';
+import type { RuntimeChoice } from '../../../src/lab/host-runtime.ts';
 import * as lab from '../../../src/lab/index.ts';
 import type { NatSite } from '../../../src/lab/nat-plan.ts';
 import { loadLab } from '../../../src/lab/state.ts';
@@ -39,6 +40,8 @@ export type ClusterOptions = lab.LabDaemons & {
   readonly images?: boolean;
   /** The Docker setup of the hosts. Default bare. */
   readonly docker?: lab.DockerSetup;
+  /** Docker's default runtime. Default auto. */
+  readonly runtime?: RuntimeChoice;
   /** Enable faults of disks and clocks. Default false. */
   readonly faults?: boolean;
   /** Default ipv4. */
