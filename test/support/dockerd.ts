@@ -45,12 +45,13 @@ const DAEMONS = {
   },
 };
 
-/** crun refuses to run where it finds cgroup v2 with controllers beside v1. */
-const HIDE_CGROUP_V2 = `
+/** Runs crun without the hierarchy of cgroup v2, since crun refuses to find that beside v1. */
+const CRUN = `#!/bin/sh
 unified=/sys/fs/cgroup/unified
-if mountpoint -q $unified; then umount $unified; mount -t tmpfs tmpfs $unified; fi
-exec "$@"`;
-const FOR_CRUN = ['unshare', '--mount', '--propagation=slave', 'sh', '-ec', HIDE_CGROUP_V2, 'sh'];
+[ -e $unified/cgroup.controllers ] || exec crun "$@"
+exec unshare --mount --propagation=unchanged sh -ec "
+  mount --make-rslave /sys/fs/cgroup; mount -t tmpfs tmpfs $unified; exec crun \\"\\$@\\"" sh "$@"
+`;
 
 export type DaemonName = keyof typeof DAEMONS;
 
@@ -152,25 +153,20 @@ class Daemon {
     const settings = {
       bridge: 'none',
       iptables: false,
-      ...(isCrun && { 'default-runtime': 'crun', runtimes: { crun: { path: 'crun' } } }),
+      ...(isCrun && { 'default-runtime': 'crun', runtimes: { crun: { path: at('crun') } } }),
       ...config,
       ...this.#options.config,
     };
     // On a machine with a containerd of its own, dockerd uses that one.
     const namespace = `--containerd-namespace=${this.#netns}`;
+    if (isCrun) await writeFile(at('crun'), CRUN, { mode: 0o755 });
     await writeFile(at('daemon.json'), JSON.stringify(settings));
     const daemon = [`${path}/dockerd`, '--config-file', at('daemon.json'), namespace];
     const places = ['--data-root', at('root'), '--exec-root', at('exec'), '-p', at('pid')];
     const listen = ['-H', `unix://${this.socketPath}`];
     this.#process = spawn(
       'nsenter',
-      [
-        `--net=/run/netns/${this.#netns}`,
-        ...(isCrun ? FOR_CRUN : []),
-        ...daemon,
-        ...places,
-        ...listen,
-      ],
+      [`--net=/run/netns/${this.#netns}`, ...daemon, ...places, ...listen],
       {
         stdio: ['ignore', 'ignore', 'pipe'],
         env: { ...process.env, ...env, PATH: `${path}:${process.env['PATH']}` },

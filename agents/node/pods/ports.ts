@@ -214,6 +214,13 @@ export type PullOutcome =
 /** Covers the layers started so far: the total may still grow. */
 export type PullProgress = { readonly doneBytes: number; readonly totalBytes: number };
 
+export type ExecSyncOptions = {
+  /** The output is truncated here. Default 10 KiB. */
+  readonly outputBytesMax?: number;
+  /** The command is run again and again, and is expected to leave no process. Default false. */
+  readonly isProbe?: boolean;
+};
+
 export type ExecResult = { readonly exitCode: number; readonly output: string };
 
 /** The texts of an image's /etc/passwd and /etc/group; empty for a missing file. */
@@ -294,11 +301,11 @@ export interface ContainerRuntime {
     signal: AbortSignal,
     onProgress?: (progress: PullProgress) => void,
   ): Promise<PullOutcome>;
-  /** Runs a command to completion; output is truncated at `outputBytesMax` (default 10 KiB). */
+  /** Runs a command to completion. */
   execSync(
     id: string,
     command: readonly string[],
-    options: { readonly outputBytesMax?: number },
+    options: ExecSyncOptions,
     signal: AbortSignal,
   ): Promise<ExecResult>;
   exec(id: string, options: ExecOptions, signal: AbortSignal): Promise<ExecSession>;

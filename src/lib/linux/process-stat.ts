@@ -4,13 +4,22 @@ import { readFile } from 'node:fs/promises';
 
 export type ProcessStat = {
   readonly pid: number;
+  readonly parent: number;
   readonly group: number;
   /** In clock ticks since boot. It tells the process from a later one with the same pid. */
   readonly startTime: string;
 };
 
 /** Counted from the field after the program's name. */
-const FIELDS = { state: 0, group: 2, flags: 6, times: 11, threads: 17, startTime: 19 } as const;
+const FIELDS = {
+  state: 0,
+  parent: 1,
+  group: 2,
+  flags: 6,
+  times: 11,
+  threads: 17,
+  startTime: 19,
+} as const;
 const PF_EXITING = 0x4;
 
 /**
@@ -23,7 +32,8 @@ export function parseProcessStat(text: string): ProcessStat | undefined {
   // The state is the main thread's. Files, ports and devices stay open until the last thread ends.
   const hasEnded = (state === 'Z' || state === 'X') && Number(fields[FIELDS.threads]) <= 1;
   if (hasEnded || startTime === undefined) return undefined;
-  return { pid: Number.parseInt(text, 10), group: Number(fields[FIELDS.group]), startTime };
+  const [parent, group] = [Number(fields[FIELDS.parent]), Number(fields[FIELDS.group])];
+  return { pid: Number.parseInt(text, 10), parent, group, startTime };
 }
 
 /** True once the main thread has begun to exit, which is before the process's sockets close. */

@@ -3,7 +3,7 @@ import { isExiting, parseProcessStat } from '../../../src/lib/linux/process-stat
 
 const textOf = ({ name = 'node', state = 'S', threads = 1, flags = 0x400000 }) =>
   `123 (${name}) ${state} 1 120 110 0 -1 ${flags} 90 0 0 0 7 3 0 0 20 0 ${threads} 0 98765 5726208 230\n`;
-const RUNNING = { pid: 123, group: 120, startTime: '98765' };
+const RUNNING = { pid: 123, parent: 1, group: 120, startTime: '98765' };
 
 t.test('process stat: the fields are found behind a program name of any kind', async (t) => {
   for (const name of ['node', 'a) Z (c', ') 1 2', '']) {

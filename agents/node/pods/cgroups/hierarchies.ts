@@ -92,13 +92,24 @@ export class Hierarchies {
     if ((await this.version()) === 2) await this.#write(path, CONTAINER_FILES).catch(() => {});
   }
 
-  /** Sets oom_score_adj of the cgroup's processes. Never rejects: they may have exited. */
-  async setOomScore(path: string, score: number): Promise<void> {
-    const list = join(await this.#directory('memory', path), 'cgroup.procs');
-    const pids = (await readFile(list, 'utf8').catch(() => '')).match(/\d+/g) ?? [];
-    await Promise.allSettled(
-      pids.map((pid) => writeFile(`/proc/${pid}/oom_score_adj`, String(score))),
-    );
+  /**
+   * Sets oom_score_adj of the processes in the cgroup and below it: of all, or of those whose score
+   * is `replaced`. Returns how many it has set. Never rejects.
+   */
+  async setOomScore(path: string, score: number, replaced?: number): Promise<number> {
+    let count = 0;
+    // One at a time, since a container may have more processes than this one may open files.
+    for (const pid of await this.#processes(path)) {
+      const file = `/proc/${pid}/oom_score_adj`;
+      try {
+        if (replaced !== undefined && Number(await readFile(file, 'utf8')) !== replaced) continue;
+        await writeFile(file, String(score));
+        count++;
+      } catch {
+        // The process has exited.
+      }
+    }
+    return count;
   }
 
   /**
@@ -114,6 +125,14 @@ export class Hierarchies {
     // Skip symbolic links, such as cpu for cpu,cpuacct.
     const trees = entries.filter((entry) => entry.isDirectory());
     await Promise.all(trees.map(({ name }) => removeTree(join(this.#base, name, path))));
+  }
+
+  /** With the systemd driver, crun puts a container's processes into a child of its cgroup. */
+  async #processes(path: string): Promise<string[]> {
+    const list = join(await this.#directory('memory', path), 'cgroup.procs');
+    let pids: string[] = (await readFile(list, 'utf8').catch(() => '')).match(/\d+/g) ?? [];
+    for (const child of await this.children(path)) pids = pids.concat(await this.#processes(child));
+    return pids;
   }
 
   async #write(path: string, files: readonly GroupFile[]): Promise<void> {

@@ -61,6 +61,12 @@ export function buildEnv(
   }
   // The container's own variables win over those of Services.
   for (const [name, value] of services) if (!own.has(name)) own.set(name, value);
+  // No process can get such a value. runc refuses it, but crun would silently cut it short.
+  const [binary] = own.entries().find(([, value]) => value.includes('\0')) ?? [];
+  if (binary !== undefined) {
+    const message = `environment variable "${binary}" contains a NUL byte; mount binary data as a file`;
+    return { kind: 'missing', message };
+  }
   return { kind: 'built', env: own };
 }
 

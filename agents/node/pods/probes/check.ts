@@ -52,7 +52,13 @@ async function perform(
     // As upstream, valueFrom is not resolved here.
     const env = new Map(target.spec.env?.map(({ name, value = '' }) => [name, value]));
     const command = (exec.command ?? []).map((word) => expand(word, (name) => env.get(name)));
-    const { exitCode, output } = await services.runtime.execSync(target.id, command, {}, signal);
+    const options = { isProbe: true };
+    const { exitCode, output } = await services.runtime.execSync(
+      target.id,
+      command,
+      options,
+      signal,
+    );
     return { kind: exitCode === 0 ? 'success' : 'failure', message: output };
   }
   if (get) return checkHttp(httpTargetOf(services, target, get), signal);

@@ -29,7 +29,7 @@ export type DockerInfo = {
   readonly NoProxy?: string;
   readonly RegistryConfig?: { readonly Mirrors?: readonly string[] | null };
   readonly Runtimes?: Readonly<
-    Record<string, { readonly status?: Readonly<Record<string, string>> }>
+    Record<string, { readonly path?: string; readonly status?: Readonly<Record<string, string>> }>
   >;
   /** Since Docker 27. */
   readonly Containerd?: {

@@ -13,8 +13,10 @@ import { sleep } from '../../../../src/lib/async.ts';
 import { backoffMs } from '../../../../src/lib/backoff.ts';
 import { systemClock } from '../../../../src/lib/clock.ts';
 import { messageOf } from '../../../../src/lib/errors.ts';
-import type { ExecResult } from '../ports.ts';
+import { readProcessStat } from '../../../../src/lib/linux/process-stat.ts';
+import type { ExecResult, ExecSyncOptions } from '../ports.ts';
 import { confirmExit } from './confirm-exit.ts';
+import { correctOomScores } from './exec-oom-score.ts';
 import { DETACH_KEYS, openTerminalInput, type ShimProcess } from './terminal-input.ts';
 
 /** The output of execSync is truncated here, like upstream's probe output. */
@@ -24,6 +26,9 @@ const EXIT_POLLS_MAX = 50;
 const EXIT_POLL_MS = 20;
 /** Time for a command whose client left to finish with the input that it has. */
 const HANG_UP_MS = 2_000;
+
+/** Correcting the OOM score takes two more calls to Docker. Most probes have ended by then. */
+const PROBE_SCORE_DELAY_MS = 250;
 
 const HEADER_BYTES = 8;
 const STDERR = 2;
@@ -35,16 +40,17 @@ const POLL_BACKOFF = { initialMs: 10, maxMs: 1_000 };
 /** Runs a command; returns its exit code and truncated output. Kills it on abort. */
 export async function execToEnd(
   docker: Docker,
-  run: {
-    readonly id: string;
-    readonly command: readonly string[];
-    readonly outputBytesMax?: number;
-  },
+  run: ExecSyncOptions & { readonly id: string; readonly command: readonly string[] },
   signal: AbortSignal,
 ): Promise<ExecResult> {
   const { id, command, outputBytesMax = OUTPUT_BYTES_MAX } = run;
   const options = { command, stdin: false, stdout: true, stderr: true, tty: false };
   const { exec, stream } = await startExec(docker, id, options, { signal, killSignal: 'SIGKILL' });
+  const correct = () => void correctOomScoresAfter(exec, docker.getContainer(id));
+  if (run.isProbe) {
+    const timer = systemClock.after(PROBE_SCORE_DELAY_MS, correct);
+    stream.once('close', () => timer.cancel());
+  } else correct();
   const chunks: Uint8Array[] = [];
   let kept = 0;
   for await (const { data } of dockerFrames(stream)) {
@@ -68,6 +74,7 @@ export async function execSession(
 ): Promise<ExecSession> {
   const how = { signal, killSignal: 'SIGHUP', graceMs: options.tty ? 0 : HANG_UP_MS } as const;
   const { exec, stream } = await startExec(docker, id, options, how);
+  void correctOomScoresAfter(exec, docker.getContainer(id));
   return new DockerSession(stream, {
     tty: options.tty,
     input: options.tty && options.stdin ? terminalInputOf(exec) : undefined,
@@ -282,6 +289,12 @@ async function processOf(exec: Docker.Exec): Promise<ShimProcess | undefined> {
   return undefined;
 }
 
+/** Waits for the start of the exec. One that has ended may have left processes. Never rejects. */
+async function correctOomScoresAfter(exec: Docker.Exec, container: Docker.Container) {
+  await processOf(exec);
+  await correctOomScores(container);
+}
+
 async function terminalInputOf(exec: Docker.Exec): Promise<Writable | undefined> {
   const started = await processOf(exec);
   return started && openTerminalInput(started);
@@ -305,10 +318,10 @@ async function signalProcess(
 ): Promise<void> {
   const groups = await readFile(`/proc/${pid}/cgroup`, 'utf8');
   if (!groups.includes(containerId)) return;
-  try {
-    // Docker makes each exec the leader of a process group.
-    process.kill(-pid, signal);
-  } catch {
-    process.kill(pid, signal);
-  }
+  const own = await readProcessStat(pid);
+  const shim = own && (await readProcessStat(own.parent));
+  // The runtime gives each exec a process group. Under crun before 1.20 the command is not that
+  // group's leader. A runtime that makes no group leaves the command in the shim's.
+  const hasOwnGroup = own && shim && own.group > 1 && own.group !== shim.group;
+  process.kill(hasOwnGroup ? -own.group : pid, signal);
 }

@@ -25,6 +25,7 @@ import type {
   ContainerRuntime,
   ContainerSummary,
   ExecResult,
+  ExecSyncOptions,
   ImageAccounts,
   ImageInfo,
   ImageSummary,
@@ -51,8 +52,8 @@ import {
 import { hostDevices } from './host-devices.ts';
 import { ImageAccountsReader } from './image-accounts.ts';
 import { dockerLogs } from './log-reader.ts';
+import { processUser } from './oci-config.ts';
 import { openFilesLimit } from './open-files.ts';
-import { processUser } from './process-user.ts';
 import { hasNamedPage } from './pull-failure.ts';
 import { recursiveReadOnlyRuntimes } from './recursive-read-only.ts';
 import { busyboxTar } from './sandbox-image.ts';
@@ -375,7 +376,7 @@ class DockerRuntime implements ContainerRuntime {
   execSync(
     id: string,
     command: readonly string[],
-    options: { readonly outputBytesMax?: number },
+    options: ExecSyncOptions,
     signal: AbortSignal,
   ): Promise<ExecResult> {
     return this.#call('running a command', signal, () =>

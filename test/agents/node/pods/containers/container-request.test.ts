@@ -89,6 +89,14 @@ t.test('env: a missing source is an error unless it is optional', async (t) => {
   t.match(build(from('absent', true)), { kind: 'built' });
 });
 
+t.test('env: a value with a NUL byte is refused by its name', async (t) => {
+  const spec = { name: 'main', env: [{ name: 'KEY', value: 'a\0b' }] };
+  t.match(buildEnv(context(pod()), spec, noObjects), {
+    kind: 'missing',
+    message: /^environment variable "KEY" contains a NUL byte; mount/,
+  });
+});
+
 t.test('service env: names, ports and links, headless left out', async (t) => {
   const services: Service[] = [
     {
