@@ -1,4 +1,4 @@
-/** Scripts that do not run, by the words of runc 1.1, busybox, dash and bash. */
+/** Scripts that do not run, by the words of runc 1.1, crun 1.8 and 1.27, busybox, dash and bash. */
 
 import t from 'tap';
 import type { Container } from '../../../src/resources/generated/kinds.ts';
@@ -7,6 +7,8 @@ import { create, patch } from './situations/steps.ts';
 
 const RUNC =
   'failed to create shim task: OCI runtime create failed: runc create failed: unable to start container process';
+const CRUN = 'failed to create shim task: OCI runtime create failed';
+const ofCrun = (msg: string) => `${JSON.stringify({ msg, level: 'error', time: '2027-01-04' })}\n`;
 const SCRIPTS = {
   'ok.sh': '#!/bin/sh\nsleep 1000\n',
   'crlf.sh': '#!/bin/sh\r\nset -e\r\nsleep 1000\r\n',
@@ -76,6 +78,38 @@ const CASES: readonly (readonly [string, number, string, RegExp, RegExp?])[] = [
     /does not begin with a line such as #!/,
   ],
   ['/app/run', 1, 'exec /app/run: exec format error\n', /built for another processor/],
+  ['/plain/ok.sh', 126, `${CRUN}: open executable: Permission denied: unknown`, /the mode 0644/],
+  [
+    '/plain/ok.sh',
+    128,
+    `${CRUN}: the path \`/plain/ok.sh\` exists but it is not executable: Operation not permitted`,
+    /the mode 0644/,
+  ],
+  ['/app', 128, `${CRUN}: the path \`/app\` is not a regular file: unknown`, /or is a directory/],
+  [
+    '/s/crlf.sh',
+    1,
+    ofCrun('exec container process (missing dynamic library?) `/s/crlf.sh`: No such file'),
+    /cannot run \/s\/crlf.sh: it has Windows line ends/,
+  ],
+  [
+    '/app/run',
+    1,
+    ofCrun('exec container process (missing dynamic library?) `/app/run`: No such file'),
+    /which exists, but its interpreter does not/,
+  ],
+  [
+    '/s/bare.sh',
+    1,
+    ofCrun('exec container process `/s/bare.sh`: Exec format error'),
+    /does not begin with a line such as #!/,
+  ],
+  [
+    '/s/none.sh',
+    127,
+    `${CRUN}: executable file \`/s/none.sh\` not found: No such file or directory: unknown`,
+    /has the command "\/s\/none.sh", which does not exist in image/,
+  ],
   // Faults of other kinds, in the same words.
   [
     '/app/run',
@@ -112,7 +146,7 @@ t.test('why: a script that does not run is blamed for its own fault', async (t) 
     const main = { name: 'main', image: 'busybox' };
     const container: Container = { ...main, command: line.split(' '), volumeMounts: MOUNTS };
     await create(scene, 'Pod', name, { spec: { nodeName: 'a', containers: [container], volumes } });
-    const end = output.startsWith(RUNC) ? { reason: 'ContainerCannotRun', message: output } : {};
+    const end = output.startsWith(CRUN) ? { reason: 'ContainerCannotRun', message: output } : {};
     const state = { terminated: { exitCode, containerID: 'docker://1', ...end } };
     const containerStatuses = [{ ...main, imageID: '', ready: false, restartCount: 3, state }];
     await patch(scene, 'Pod', name, { status: { containerStatuses } });

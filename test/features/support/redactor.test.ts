@@ -149,6 +149,11 @@ t.test('support: errors do not quote a command, a variable or a request', async 
       'value can\'t contain null(\\x00): "A=PLANTED\\x00": unknown',
       "value can't contain null(\\x00): [redacted]: unknown",
     ],
+    [
+      'executable file `redis-server -a `PLANTED`` not found in $PATH: No such file or directory',
+      'executable file `[redacted]` not found in $PATH: No such file or directory',
+    ],
+    ['open `/run -p PLANTED`: File name too long', 'open `[redacted]`: File name too long'],
     ['error SubPath `/PLANTED` must not', 'error SubPath `[redacted]` must not'],
     ['Get "http://a:81/quit?k=PLANTED": refused', 'Get "http://a:81/[redacted]": refused'],
     ['Post "https://chat/T0/PLANTED": EOF', 'Post "https://chat/[redacted]": EOF'],

@@ -14,6 +14,7 @@ import type {
 import { type Finding, msSince } from '../common/diagnosis.ts';
 import type { World } from '../common/explainer.ts';
 import { countOf } from '../common/refs.ts';
+import { inWordsOfRunc } from './crun-words.ts';
 import { outputEvidence, outputOf, tellingLine } from './output.ts';
 import { type ContainerCase, excerpt, lastEvent, type Reading } from './pod-case.ts';
 import { explainProbe } from './probes.ts';
@@ -178,7 +179,7 @@ function outOfMemory(of: ContainerCase): Reading {
 }
 
 function cannotRun(of: ContainerCase, message: string): Reading {
-  const [, program, why = ''] = /exec: "(.*?)": (.*)/s.exec(message) ?? [];
+  const [, program, why = ''] = /exec: "(.*?)": (.*)/s.exec(inWordsOfRunc(message)) ?? [];
   if (program === undefined || !/not found|no such file/.test(why)) {
     const remedies = [{ text: 'Correct the container', command: editCommand(of.source) }];
     return { reason: 'ContainerCannotRun', cause: `cannot be run: ${excerpt(message)}`, remedies };

@@ -6,6 +6,7 @@ import type { Volume } from '../../../resources/generated/kinds.ts';
 import { kubectl } from '../common/commands.ts';
 import { lookUp } from '../common/lookups.ts';
 import { refTo, titleOf } from '../common/refs.ts';
+import { inWordsOfRunc } from './crun-words.ts';
 import { type ContainerCase, excerpt, type Reading } from './pod-case.ts';
 import { changeContainer, changeSpec } from './remedies.ts';
 
@@ -25,7 +26,7 @@ const EXECUTABLE_MODE = 0o755;
 const RUN_BITS = 0o111;
 /** Words of a command that are looked up as files. */
 const WORDS_MAX = 16;
-/** As the runtime and the shells say it: `exec: "/a": `, `exec /a: `, `sh: 1: /a: `. */
+/** As runc and the shells say it: `exec: "/a": `, `exec /a: `, `sh: 1: /a: `. */
 const REFUSAL =
   /(?:^|\s)(exec:? )?"?([^\s":]{1,256})"?: (permission denied|exec format error|no such file or directory|not found|cannot execute: required file not found)/i;
 /** Exit codes of a shell that could not run a command. */
@@ -40,7 +41,8 @@ export function explainScript(
   exitCode: number,
 ): Reading | undefined {
   const lastLine = output.trimEnd().split('\n').at(-1) ?? '';
-  const [, byRuntime, refused, why = ''] = REFUSAL.exec(lastLine) ?? [];
+  const [, byRuntime, refused, why = ''] =
+    REFUSAL.exec(inWordsOfRunc(lastLine, of.spec.command)) ?? [];
   const path = byRuntime || SHELL_REFUSALS.includes(exitCode) ? refused : undefined;
   const file = path === undefined ? undefined : mountedFile(of, path);
   if (path && /denied/i.test(why)) return notExecutable(of, path, file);

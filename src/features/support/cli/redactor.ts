@@ -39,6 +39,9 @@ const QUOTATIONS: readonly RegExp[] = [
   // runc's errors for a command line written as one word, and for a variable with a binary value.
   /(\bexec: )\\*"(?:(?!exec: \\*").){1,16384}?(?=: (?:executable file not found|no such file|permission denied|(?:is|not) a directory|file name too long))/g,
   /(contain null\(\\+x00\): )(?:(?!contain null).){1,16384}?(?=: unknown)/g,
+  // crun's errors for such a command line.
+  /(\bexecutable file `)(?:(?!executable file `).){1,16384}?(?=` not found)/g,
+  /(\bopen `)(?:(?!open `).){1,16384}?(?=`: (?:Not a directory|File name too long))/g,
   /(\bSubPath `)[^`\n]+/g,
   // The errors of Go's HTTP client, which quote the URL. The errors of lifecycle hooks imitate
   // them.
