@@ -21,7 +21,7 @@ Provides: bundled(nodejs), bundled(busybox), bundled(containernetworking-plugins
 Requires: (docker-ce or moby-engine), haproxy >= 2.6, iproute, nftables, unbound, util-linux
 Requires: glibc >= 2.34, libgcc, libstdc++ >= 11, coreutils >= 8.31, findutils, gzip
 Recommends: ca-certificates, containernetworking-plugins, (kubectl or kubernetes-client), wireguard-tools
-Recommends: e2fsprogs, iproute-tc, qemu-img, restic, socat, xfsprogs, git-core, gnupg2, openssh-clients
+Recommends: crun, e2fsprogs, iproute-tc, qemu-img, restic, socat, xfsprogs, git-core, gnupg2, openssh-clients
 Recommends: (dnf5-plugins if dnf5 else dnf-plugins-core)
 Suggests: keepalived, nfs-utils, stress-ng
 

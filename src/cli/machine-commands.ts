@@ -120,9 +120,9 @@ async function runDoctor({ output, ...settings }: SettingFlags & OutputFlags): P
   const ok = findings.every(({ level }) => level !== 'error');
   const rows = findings.flatMap((finding) => [
     [finding.check, finding.level, finding.detail],
-    ...(finding.level === 'ok'
-      ? []
-      : finding.remedy.split('\n').map((line, at) => ['', '', `${at ? '  ' : '->'} ${line}`])),
+    ...((finding.level === 'ok' ? finding.advice : finding.remedy)?.split('\n') ?? []).map(
+      (line, at) => ['', '', `${at ? '  ' : '->'} ${line}`],
+    ),
   ]);
   if (output === 'json') say(JSON.stringify({ ok, findings }, null, 2));
   else say(formatTable(['CHECK', 'RESULT', 'DETAIL'], rows));

@@ -38,6 +38,7 @@ import {
 } from './network-checks.ts';
 import { checkPrograms } from './program-checks.ts';
 import { ruleSamples } from './rule-samples.ts';
+import { checkRuntime } from './runtime-checks.ts';
 import { checkSecurity } from './security-checks.ts';
 import { checkServices } from './service-checks.ts';
 import { checkSettings } from './settings-checks.ts';
@@ -100,6 +101,7 @@ async function checksFor(
       }),
     programs: () => checkPrograms(config),
     docker: () => checkDocker(config, process.env),
+    runtime: () => checkRuntime(config.dockerSocket),
     kernel: async () =>
       isRoot()
         ? checkKernel(ruleSamples({ ...config, families: clusterCidrs.map(familyOf) }))

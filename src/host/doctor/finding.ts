@@ -3,7 +3,8 @@
 import { messageOf } from '../../lib/errors.ts';
 
 export type Finding =
-  | { readonly level: 'ok'; readonly detail: string }
+  /** `advice` is an improvement that the user is free to ignore. */
+  | { readonly level: 'ok'; readonly detail: string; readonly advice?: string }
   | { readonly level: 'warning' | 'error'; readonly detail: string; readonly remedy: string };
 
 /** A finding for a problem that costs a feature or speed. */

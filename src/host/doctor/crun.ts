@@ -1,0 +1,86 @@
+/** Whether an installed crun would do as Docker's runtime: its known faults, and a trial. */
+
+import { mkdtemp, rm, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import type Docker from 'dockerode';
+import type { DockerInfo } from '../../../agents/node/pods/runtime/containerd-store.ts';
+import { readOciConfig } from '../../../agents/node/pods/runtime/oci-config.ts';
+import { TRIAL_COMMAND } from '../../../agents/node/pods/runtime/trial-container.ts';
+import { tryProgram } from './try-program.ts';
+
+export type Crun = { readonly path: string; readonly version: string };
+
+/**
+ * Faults with Docker's systemd cgroup driver that the start of one container does not show. Each is
+ * fixed in the version `until`.
+ */
+const FAULTS = [
+  {
+    from: '0',
+    until: '1.8.5',
+    fault: 'a running container does not get more memory or CPU when its pod is resized',
+  },
+  {
+    from: '1.18',
+    until: '1.19',
+    fault: 'a container loses its devices when its pod is resized',
+  },
+] as const;
+/** Earlier versions refuse the version of the OCI specification that a newer Docker states. */
+const ACCEPTS_ANY_DOCKER = '1.14.3';
+
+/** Undefined unless the program, a name or a path, runs and is crun. */
+export async function versionOfCrun(path: string): Promise<Crun | undefined> {
+  const trial = await tryProgram(path, ['--version']);
+  const version = trial.kind === 'ran' && /^crun version (\d+(?:\.\d+)*)/.exec(trial.said)?.[1];
+  return version ? { path, version } : undefined;
+}
+
+/** The known faults of this version under this Docker. Pure. */
+export function faultsOf({ version }: Crun, { CgroupDriver }: DockerInfo): string[] {
+  if (CgroupDriver !== 'systemd') return [];
+  return FAULTS.filter(
+    ({ from, until }) => !isBefore(version, from) && isBefore(version, until),
+  ).map(({ fault, until }) => `${fault} (fixed in crun ${until})`);
+}
+
+/** True if an upgrade of Docker may leave this crun unable to start any container. Pure. */
+export function refusesNewDocker({ version }: Crun): boolean {
+  return isBefore(version, ACCEPTS_ANY_DOCKER);
+}
+
+/**
+ * Has crun run a twin of the running `container`. Docker cannot be asked to use a runtime that
+ * daemon.json lacks, so the twin gets the configuration that Docker has written for the container.
+ * Returns crun's complaint, or undefined if the twin ran.
+ */
+export async function tryCrun(
+  crun: Crun,
+  container: Docker.Container,
+  { CgroupDriver }: DockerInfo,
+): Promise<string | undefined> {
+  const { Id, State } = await container.inspect();
+  const config = await readOciConfig(Id, State.Pid);
+  if (config === undefined) return "Docker's configuration of a container cannot be read";
+  const name = `${Id}-crun`;
+  const twin = {
+    ...config,
+    hooks: {},
+    process: { ...config.process, args: TRIAL_COMMAND },
+    linux: { ...config.linux, cgroupsPath: config.linux.cgroupsPath.replace(Id, name) },
+  };
+  const bundle = await mkdtemp('/run/skein-crun-');
+  const driver = CgroupDriver === 'systemd' ? ['--systemd-cgroup'] : [];
+  try {
+    await writeFile(join(bundle, 'config.json'), JSON.stringify(twin));
+    const args = [`--root=${bundle}/state`, ...driver, 'run', `--bundle=${bundle}`, name];
+    const trial = await tryProgram(crun.path, args);
+    return trial.kind === 'failed' ? trial.complaint : undefined;
+  } finally {
+    await rm(bundle, { recursive: true, force: true });
+  }
+}
+
+function isBefore(version: string, other: string): boolean {
+  return version.localeCompare(other, 'en', { numeric: true }) < 0;
+}
