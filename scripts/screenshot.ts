@@ -3,7 +3,7 @@
 import { join } from 'node:path';
 import { LabCluster, labStatus } from '../src/lab/index.ts';
 import { runCommand } from '../src/lib/linux/command.ts';
-import { launchBrowser } from './benchmarks/console/tabs.ts';
+import { launchChromium } from '../test/console/support/browser.ts';
 
 const PICTURE = join(import.meta.dirname, '../docs/console.png');
 const SKEIN = join(import.meta.dirname, 'skein');
@@ -26,7 +26,7 @@ const kubectl = (verb: 'apply' | 'delete') =>
   runCommand('kubectl', ['--kubeconfig', kubeconfig, verb, '-f', '-'], { input: BROKEN });
 
 await kubectl('apply');
-const browser = await launchBrowser();
+const browser = await launchChromium();
 try {
   const page = await browser.newPage({ ignoreHTTPSErrors: true, viewport: VIEWPORT });
   await page.goto((await lab.onHost('node1', [SKEIN, 'ui', '--no-open'])).trim());

@@ -107,7 +107,9 @@ export async function resident(pid: number): Promise<{ nowMib: number; peakMib: 
 /** Longest delay of the event loop since the last call, from the node's own metrics. */
 export async function loopStallMs(target: LoadTarget): Promise<number> {
   const { text } = await fetchAll(target, '/metrics', true);
-  return Number(/^nodejs_eventloop_lag_max_seconds ([\d.e-]+)$/m.exec(text)?.[1] ?? 0) * 1000;
+  const [, seconds] = /^nodejs_eventloop_lag_max_seconds ([\d.e-]+)$/m.exec(text) ?? [];
+  if (seconds === undefined) throw new Error('the metrics have no lag of the event loop');
+  return Number(seconds) * 1000;
 }
 
 /**

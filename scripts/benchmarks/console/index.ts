@@ -2,6 +2,7 @@
 
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Browser } from 'playwright-core';
+import { launchChromium } from '../../../test/console/support/browser.ts';
 import { pod } from '../api/memory.ts';
 import { cpuSecondsOf } from '../common/hosts.ts';
 import {
@@ -13,7 +14,7 @@ import {
 import type { BenchLab } from '../common/lab.ts';
 import type { Row } from '../common/report.ts';
 import { ReplayedConsole } from './replay.ts';
-import { launchBrowser, Tab, type View } from './tabs.ts';
+import { Tab, type View } from './tabs.ts';
 
 const FULL = { opens: 5, consoles: 100, windowSeconds: 15, longTable: 10_000, frames: 600 };
 const QUICK = { opens: 2, consoles: 100, windowSeconds: 5, longTable: 2_000, frames: 120 };
@@ -36,14 +37,10 @@ type Run = typeof FULL & {
 /** The rows of the table. `lab` has one node and is used up. */
 export async function benchConsole(lab: BenchLab, quick: boolean): Promise<Row[]> {
   const [target, pid] = [lab.target(0), await lab.skeinPid('node1')];
-  const browser = await launchBrowser();
-  try {
-    const run = { ...(quick ? QUICK : FULL), browser, target, pid };
-    await createPods(target, 0, POD_COUNT);
-    return [...(await firstView(run)), ...(await openConsoles(run)), ...(await longTable(run))];
-  } finally {
-    await browser.close();
-  }
+  await using browser = await launchChromium();
+  const run = { ...(quick ? QUICK : FULL), browser, target, pid };
+  await createPods(target, 0, POD_COUNT);
+  return [...(await firstView(run)), ...(await openConsoles(run)), ...(await longTable(run))];
 }
 
 async function firstView({ browser, target, opens }: Run): Promise<Row[]> {

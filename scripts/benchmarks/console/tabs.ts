@@ -1,6 +1,6 @@
 /** Real consoles in Debian's chromium: their first view, their frames and their requests. */
 
-import { type Browser, chromium, type Page } from 'playwright-core';
+import type { Browser, Page } from 'playwright-core';
 import type { LoginCode } from '../../../src/contracts/console-session.ts';
 import type { LoadTarget } from '../common/http-load.ts';
 import { originOf, post, type RecordedRequest } from './replay.ts';
@@ -14,10 +14,6 @@ const SCROLL_PIXELS = 108;
 
 /** An address of the console, and an element that exists once it shows data. */
 export type View = { readonly path: string; readonly shown: string };
-
-export function launchBrowser(): Promise<Browser> {
-  return chromium.launch({ executablePath: '/usr/bin/chromium', args: ['--disable-gpu'] });
-}
 
 export class Tab {
   readonly #page: Page;

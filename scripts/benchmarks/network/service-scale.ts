@@ -167,7 +167,7 @@ async function measureStart(lab: BenchLab): Promise<Row> {
   const [cpu, { peakMib }] = [await cpuSecondsOf([pid]), await resident(pid)];
   return {
     what: 'all of them into an empty kernel, at a restart',
-    measured: `${(programmed - running).toFixed(1)} s after the node is up, ${programmed.toFixed(1)} s after its process started; ${cpu.toFixed(1)} s of CPU, peak ${peakMib} MiB`,
-    goal: '5 s',
+    measured: `${programmed.toFixed(1)} s after its process started (the node answered after ${running.toFixed(1)} s); ${cpu.toFixed(1)} s of CPU, peak ${peakMib} MiB`,
+    goal: '5 s after the node answers',
   };
 }

@@ -4,11 +4,11 @@
  */
 
 import fs from 'node:fs';
-import { mkdir, mkdtemp, readFile, rm } from 'node:fs/promises';
+import { mkdir, mkdtemp, readFile } from 'node:fs/promises';
 import { createRequire } from 'node:module';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import type { BrowserContextOptions, Page } from 'playwright-core';
+import type { Browser, BrowserContextOptions, Page } from 'playwright-core';
 import type { Test } from 'tap';
 import { runCommand } from '../../../src/lib/linux/command.ts';
 
@@ -30,17 +30,28 @@ const { close, closeSync } = fs;
 const { chromium } = await import('playwright-core');
 Object.assign(fs, { close, closeSync });
 
+/** Starts Chromium with no-netlink.c. The compiled library is removed when the browser ends. */
+export async function launchChromium(): Promise<Browser> {
+  const folder = await mkdtemp(join(tmpdir(), 'skein-browser-'));
+  const remove = () => fs.rmSync(folder, { recursive: true });
+  try {
+    const env = { ...process.env, LD_PRELOAD: join(folder, 'no-netlink.so') };
+    await runCommand('gcc', ['-shared', '-fPIC', '-o', env.LD_PRELOAD, NO_NETLINK]);
+    const options = { executablePath: CHROMIUM, args: ['--disable-gpu'], env };
+    return (await chromium.launch(options)).once('disconnected', remove);
+  } catch (error) {
+    remove();
+    throw error;
+  }
+}
+
 /** Starts a browser that ends with `t`. `origins` are those that its pages may ask. */
 export async function startBrowser(
   t: Test,
   origins: () => readonly string[],
 ): Promise<TestBrowser> {
   t.setTimeout(0);
-  const folder = await mkdtemp(join(tmpdir(), 'skein-browser-'));
-  t.teardown(() => rm(folder, { recursive: true }));
-  const env = { ...process.env, LD_PRELOAD: join(folder, 'no-netlink.so') };
-  await runCommand('gcc', ['-shared', '-fPIC', '-o', env.LD_PRELOAD, NO_NETLINK]);
-  const browser = await chromium.launch({ executablePath: CHROMIUM, args: ['--disable-gpu'], env });
+  const browser = await launchChromium();
   const faults: string[] = [];
   t.teardown(async () => {
     await browser.close();
