@@ -18,6 +18,7 @@ import type {
   Term,
 } from '../../raft/types.ts';
 import type { Clock, Timer } from '../lib/clock.ts';
+import { afterThisEvent } from '../lib/event-loop/turn-end.ts';
 import { invariant } from '../lib/invariant.ts';
 import { Applier, type ApplierOptions } from './applier.ts';
 import type { Storage } from './storage.ts';
@@ -150,7 +151,7 @@ export class Engine {
   wake(): void {
     if (this.#scheduled || !this.running) return;
     this.#scheduled = true;
-    queueMicrotask(() => this.#pump());
+    afterThisEvent(() => this.#pump());
   }
 
   /** Stops taking batches, and waits for pending writes. */

@@ -11,6 +11,9 @@ import { messageOf } from '../lib/errors.ts';
 import { unreachable } from '../lib/invariant.ts';
 import { EPOCHS_MAX, type LineageReport } from './lineage/lineage.ts';
 
+/** The stream protocol of Raft messages. */
+export const RAFT_PROTOCOL = '/skein/raft/1';
+
 const packr = new Packr({ useRecords: false });
 
 const TYPES = [

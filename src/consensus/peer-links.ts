@@ -8,6 +8,7 @@ import type { InitialState, Message, NodeId, RaftStatus } from '../../raft/types
 import { SkeinError } from '../lib/errors.ts';
 import { AwaitedPeers } from './awaited-peers.ts';
 import type { ConsensusComponents, ConsensusOptions } from './consensus-options.ts';
+import type { Engine } from './engine.ts';
 import { ForkGuard } from './lineage/fork-guard.ts';
 import { Transport } from './transport.ts';
 import type { VersionedMachine } from './versioned-machine.ts';
@@ -16,6 +17,7 @@ import { WitnessBoundary } from './witness-boundary/boundary.ts';
 
 export type PeerLinksComponents = ConsensusComponents & {
   readonly stateMachine: VersionedMachine;
+  readonly engine: Pick<Engine, 'writeAgeMs'>;
   readonly isWitness: boolean;
   readonly coreStatus: () => RaftStatus;
   /** Returns the status after the engine's last turn. */
@@ -73,7 +75,7 @@ export class PeerLinks {
   /** Must be called after each turn of the engine. */
   observe(was: RaftStatus, status: RaftStatus): void {
     this.boundary.follow(status.confState);
-    this.awaited.observe(was, status);
+    this.awaited.observe(was, status, this.#components.engine.writeAgeMs);
   }
 
   /** Must be called when a configuration change is applied. */

@@ -8,6 +8,7 @@
 import type { LogIndex, ReadState } from '../../raft/types.ts';
 import type { Clock } from '../lib/clock.ts';
 import { SkeinError } from '../lib/errors.ts';
+import { afterThisEvent } from '../lib/event-loop/turn-end.ts';
 import type { Random } from '../lib/random.ts';
 
 type Waiter = {
@@ -80,7 +81,7 @@ export class ReadBarrier {
     return new Promise((resolve, reject) => {
       this.#next.push({ endMs, positionOnly, resolve, reject });
       // Readers of the same turn share the round.
-      if (this.#next.length === 1) queueMicrotask(() => this.#begin());
+      if (this.#next.length === 1) afterThisEvent(() => this.#begin());
     });
   }
 

@@ -2,6 +2,8 @@
 
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import t, { type Test } from 'tap';
+import type { RaftStatus } from '../../raft/types.ts';
+import { AwaitedPeers } from '../../src/consensus/awaited-peers.ts';
 import { timingOf } from '../../src/consensus/consensus-options.ts';
 import type { MemberKind } from '../../src/consensus/types.ts';
 import { internalKey } from '../../src/store/keys.ts';
@@ -74,6 +76,29 @@ t.test('awaited peers: the member outside the quorum gets several writes at once
   await settle();
   t.equal(matchOf('c'), matchOf('b'));
 });
+
+t.test(
+  'awaited peers: of two that answer at once one is enough, if the own disk works',
+  async (t) => {
+    const statusAt = (commit: number) =>
+      ({
+        role: 'leader',
+        term: 2,
+        commit,
+        confState: { voters: ['a', 'b', 'c'], votersOutgoing: [] },
+        progress: ['b', 'c'].map((node) => ({ node, learner: false, match: commit })),
+      }) as unknown as RaftStatus;
+    const peers = new AwaitedPeers(new VirtualClock());
+    const awaited = () => ['b', 'c'].filter((peer) => peers.has(peer));
+    peers.observe(statusAt(1), statusAt(2), 0);
+    t.strictSame(awaited(), ['b']);
+    peers.observe(statusAt(2), statusAt(3), 50);
+    t.strictSame(awaited(), ['b', 'c'], 'the own disk is slow');
+    peers.serves('c');
+    peers.observe(statusAt(3), statusAt(4), 0);
+    t.strictSame(awaited(), ['c'], 'the one with clients');
+  },
+);
 
 t.test('awaited peers: that member takes the place of one that falls silent', async (t) => {
   const { cluster, clock, leader, settle, write } = await startBusyGroup(t);

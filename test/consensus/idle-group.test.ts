@@ -50,11 +50,11 @@ async function startPair(t: Test, level: number) {
   const openStream = leader.mesh.openStream.bind(leader.mesh);
   leader.mesh.openStream = async (...args) => {
     const stream = await openStream(...args);
-    const send = stream.send.bind(stream);
+    const write = stream.write.bind(stream);
     if (!stream.protocol.startsWith('/skein/raft/')) return stream;
-    stream.send = (frame) => {
+    stream.write = (frame) => {
       senders.push(unpack(frame)[0][1]);
-      return send(frame);
+      return write(frame);
     };
     return stream;
   };

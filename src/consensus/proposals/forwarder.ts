@@ -7,6 +7,7 @@
 import type { NodeId } from '../../../raft/types.ts';
 import type { Clock, Timer } from '../../lib/clock.ts';
 import { hasCode, messageOf } from '../../lib/errors.ts';
+import { afterThisEvent } from '../../lib/event-loop/turn-end.ts';
 import { InFlightMap } from '../../lib/in-flight-map.ts';
 import type { Mesh, MeshStream } from '../../mesh/types.ts';
 import { type Attempt, type Outcome, refused, remainingMs, takeGroup, unknown } from './attempt.ts';
@@ -54,7 +55,7 @@ export class Forwarder {
   forward(attempt: Attempt): void {
     this.#waiting.push(attempt);
     this.#sweep ??= this.#components.clock.after(SWEEP_MS, () => this.#endOverdue());
-    if (this.#waiting.length === 1) queueMicrotask(() => this.#flush());
+    if (this.#waiting.length === 1) afterThisEvent(() => this.#flush());
   }
 
   /** Settles every attempt: the leader has changed, or this member stops. */

@@ -71,6 +71,7 @@ export class WriteAheadLog {
   readonly #onCommit: WriteAheadLogOptions['onCommit'];
   /** Full segments, oldest first. */
   readonly #closed: ClosedSegment[] = [];
+  readonly #smallGroups = Buffer.alloc(32 * 1024);
   #current: SegmentFile | undefined;
   #spare: Spare | undefined;
   #sequence = 1;
@@ -237,10 +238,10 @@ export class WriteAheadLog {
     const bytes = group.reduce((sum, waiting) => sum + waiting.bytes, 0);
     const { clock } = this.#options;
     const startMs = clock.monotonicMs();
-    const segment = await this.#segmentFor(bytes);
+    const segment = this.#currentFor(bytes) ?? (await this.#nextSegment());
     const carried = this.#carriedInto(segment);
     const records = [...carried, ...group.flatMap((waiting) => waiting.records)];
-    const buffer = Buffer.alloc(carried.reduce((sum, record) => sum + recordBytes(record), bytes));
+    const buffer = this.#zeroed(carried.reduce((sum, record) => sum + recordBytes(record), bytes));
     const batchStart = segment.position;
     let offset = 0;
     for (const record of records) {
@@ -284,13 +285,25 @@ export class WriteAheadLog {
     return [{ type: 'hard-state', hardState }];
   }
 
-  async #segmentFor(bytes: number): Promise<SegmentFile> {
-    const { directory, segmentBytes, nodeId, clusterId } = this.#options;
+  /** Returns zeros for one group. Only one group is written at a time, so small ones share memory. */
+  #zeroed(bytes: number): Buffer {
+    if (bytes > this.#smallGroups.length) return Buffer.alloc(bytes);
+    return this.#smallGroups.subarray(0, bytes).fill(0);
+  }
+
+  /** Returns the current segment, unless the next `bytes` must begin a new one. */
+  #currentFor(bytes: number): SegmentFile | undefined {
+    const { segmentBytes } = this.#options;
     const current = this.#current;
     const rolling = (current?.firstIndex ?? Number.POSITIVE_INFINITY) <= this.#rollUpTo;
     this.#rollUpTo = 0;
     const fits = !rolling && current !== undefined && current.position + bytes <= segmentBytes;
-    if (fits || current?.position === SEGMENT_HEADER_BYTES) return current as SegmentFile;
+    return fits || current?.position === SEGMENT_HEADER_BYTES ? current : undefined;
+  }
+
+  async #nextSegment(): Promise<SegmentFile> {
+    const { directory, nodeId, clusterId } = this.#options;
+    const current = this.#current;
     const spare = this.#spare ?? this.#prepareSpare();
     spare.hurry.abort();
     const prepared = await spare.file;

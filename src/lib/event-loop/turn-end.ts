@@ -4,6 +4,8 @@
  * loop does not sleep before.
  */
 
+const RESOLVED = Promise.resolve();
+
 let waiting: (() => void)[] = [];
 
 /**
@@ -13,6 +15,14 @@ let waiting: (() => void)[] = [];
 export function atTurnEnd(action: () => void): void {
   waiting.push(action);
   if (waiting.length === 1) setImmediate(run);
+}
+
+/**
+ * Calls `action` when the handler of the present event has returned, like `queueMicrotask`, which
+ * costs an AsyncResource for each call. `action` must not throw.
+ */
+export function afterThisEvent(action: () => void): void {
+  void RESOLVED.then(action);
 }
 
 function run(): void {

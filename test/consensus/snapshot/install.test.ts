@@ -8,10 +8,13 @@ import t, { type Test } from 'tap';
 import { asIndex, asTerm, type Entry, type Message } from '../../../raft/types.ts';
 import { createConsensus } from '../../../src/consensus/consensus.ts';
 import type { ConsensusOptions } from '../../../src/consensus/consensus-options.ts';
-import { decodeMessages, encodeMessages } from '../../../src/consensus/message-codec.ts';
+import {
+  decodeMessages,
+  encodeMessages,
+  RAFT_PROTOCOL,
+} from '../../../src/consensus/message-codec.ts';
 import { SnapshotTransfer } from '../../../src/consensus/snapshot/transfer.ts';
 import { SNAPSHOT_PROTOCOL } from '../../../src/consensus/snapshot/wire.ts';
-import { RAFT_PROTOCOL } from '../../../src/consensus/transport.ts';
 import type { StateMachine } from '../../../src/consensus/types.ts';
 import { crc32c } from '../../../src/lib/crc32c.ts';
 import { silentLogger } from '../../../src/lib/logger.ts';

@@ -3,7 +3,7 @@
 import t, { type Test } from 'tap';
 import { asIndex, asTerm, type Entry, type Message } from '../../../raft/types.ts';
 import { CONTROL_METHOD } from '../../../src/consensus/control.ts';
-import { encodeMessages } from '../../../src/consensus/message-codec.ts';
+import { encodeMessages, RAFT_PROTOCOL } from '../../../src/consensus/message-codec.ts';
 import { PROPOSE_METHOD } from '../../../src/consensus/proposals/by-request.ts';
 import {
   decodeAnswer,
@@ -13,7 +13,6 @@ import {
   SNAPSHOT_PROTOCOL,
   type SnapshotHeader,
 } from '../../../src/consensus/snapshot/wire.ts';
-import { RAFT_PROTOCOL } from '../../../src/consensus/transport.ts';
 import { WitnessKeyring, wrapEntry } from '../../../src/consensus/witness-boundary/cipher.ts';
 import { crc32c } from '../../../src/lib/crc32c.ts';
 import type { Mesh } from '../../../src/mesh/types.ts';
