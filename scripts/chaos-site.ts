@@ -8,6 +8,7 @@ import { messageOf } from '../src/lib/errors.ts';
 import { endOnSignal } from '../test/e2e/support/interruption.ts';
 import { installRelease, LAST_RELEASE } from '../test/e2e/support/releases.ts';
 import { EVENTS, type EventKind, eventOf, type SiteEvent } from '../test/reference-site/events.ts';
+import { MACHINES } from '../test/reference-site/machines.ts';
 import { keepEvidence, play } from '../test/reference-site/play.ts';
 import { formatReactions } from '../test/reference-site/reaction-table.ts';
 import { observe, type Scene } from '../test/reference-site/scene.ts';
@@ -20,7 +21,7 @@ import {
   parseStep,
   type Step,
 } from '../test/reference-site/steps.ts';
-import { upgrade } from '../test/reference-site/upgrade.ts';
+import { upgrade, upgradeSome } from '../test/reference-site/upgrade.ts';
 
 type Flags = {
   name: string;
@@ -29,6 +30,7 @@ type Flags = {
   only?: EventKind[];
   steps?: Step[];
   upgrade?: boolean;
+  mixed?: string[];
   plan?: boolean;
   keep?: boolean;
 };
@@ -60,6 +62,11 @@ const listOf =
     }
   };
 
+function parseMachine(text: string): string {
+  if (MACHINES.some((machine) => machine === text)) return text;
+  throw new Error(`"${text}" is no machine of the site; choose from ${MACHINES.join(', ')}`);
+}
+
 const flags = new Command('scripts/chaos site')
   .description('start the reference site, let things happen to it, and check it after each step')
   .option('--seed <n>', 'draw the steps of an earlier run (default: random)', wholeNumber)
@@ -73,6 +80,14 @@ const flags = new Command('scripts/chaos site')
       .conflicts(['seed', 'minutes', 'only']),
   )
   .option('--upgrade', 'found the site with the last release, and upgrade it before the first step')
+  .addOption(
+    new Option(
+      '--mixed <machines>',
+      'found the site with the last release, upgrade only these machines, and draw only faults',
+    )
+      .argParser(listOf(parseMachine))
+      .conflicts('upgrade'),
+  )
   .option('--plan', 'print the first steps, one for each minute, and do nothing')
   .option('--name <name>', 'the lab; one that exists is refused without --keep', 'site-chaos')
   .option('--keep', 'use the lab if it exists, and leave it running')
@@ -82,6 +97,10 @@ const flags = new Command('scripts/chaos site')
   .opts<Flags>();
 
 const { name, minutes, seed = Math.floor(Math.random() * SEEDS) } = flags;
+/** The flag with which the site is founded by the last release. */
+const releaseFlag = flags.mixed ? `--mixed ${flags.mixed.join(',')}` : flags.upgrade && '--upgrade';
+// The checks of the other events expect reactions that the last release does not have.
+const only = flags.only ?? (flags.mixed && parseKinds('fault'));
 const origin = flags.steps ? 'the given steps' : `seed ${seed}`;
 const say = (line: string) => console.log(`${new Date().toISOString().slice(11, 19)} ${line}`);
 const played: string[] = [];
@@ -92,7 +111,7 @@ try {
   checkLabName(name);
   if (minutes === 0) throw new Error('--minutes: give 1 or more');
   if (flags.plan) {
-    const steps = flags.steps ?? drawSteps(seed, flags.only).take(minutes).toArray();
+    const steps = flags.steps ?? drawSteps(seed, only).take(minutes).toArray();
     console.log([origin, ...steps.map(formatStep)].join('\n'));
   } else await run();
 } catch (error) {
@@ -101,8 +120,8 @@ try {
 }
 
 async function run(): Promise<void> {
-  if ((flags.upgrade || !flags.keep) && (await readState(name))) {
-    const lead = flags.upgrade ? '--upgrade needs a new one, so' : 'add --keep to use it, or';
+  if ((releaseFlag || !flags.keep) && (await readState(name))) {
+    const lead = releaseFlag ? `${releaseFlag} needs a new one, so` : 'add --keep to use it, or';
     const remedy = `${lead} remove it: scripts/skein lab down --name ${name}`;
     throw new Error(`the lab "${name}" exists; ${remedy}`);
   }
@@ -124,7 +143,7 @@ async function run(): Promise<void> {
     process.exitCode = scene ? 1 : USAGE_EXIT_CODE;
     const where = played.length > 0 ? `in step ${played.length}` : 'before the first step';
     console.log(`FAILED with ${origin}, ${where}: ${messageOf(error)}`);
-    const command = `scripts/chaos site${flags.upgrade ? ' --upgrade' : ''}`;
+    const command = `scripts/chaos site${releaseFlag ? ` ${releaseFlag}` : ''}`;
     if (played.length > 0) console.log(`Replay: ${command} --steps ${played.join(',')}`);
     console.log(`The logs are in ${await keepEvidence(name)}.`);
   } finally {
@@ -135,18 +154,21 @@ async function run(): Promise<void> {
 
 async function playAll(): Promise<void> {
   say(origin);
-  const release = flags.upgrade ? await installRelease(LAST_RELEASE) : undefined;
+  const release = releaseFlag ? await installRelease(LAST_RELEASE) : undefined;
   scene = await observe(
     await Site.up(name, say, { program: release?.program, faults: true }),
     (line) => say(`    ${line}`),
   );
   await scene.observer.calibrate();
-  if (release) {
+  if (flags.mixed) {
+    say(`upgrading only ${flags.mixed.join(', ')}`);
+    await upgradeSome(scene, flags.mixed);
+  } else if (release) {
     say('upgrading machine by machine');
     await upgrade(scene);
   }
   const endMs = flags.steps ? Infinity : performance.now() + minutes * 60_000;
-  for (const step of flags.steps ?? drawSteps(seed, flags.only ?? (await possibleKinds()))) {
+  for (const step of flags.steps ?? drawSteps(seed, only ?? (await possibleKinds()))) {
     if (performance.now() > endMs) break;
     say(`${played.push(formatStep(step))}. ${formatStep(step)}`);
     await play(scene, step);

@@ -22,14 +22,26 @@ export function upgrade(scene: Scene): Promise<void> {
   });
 }
 
+/** Plays the upgrade of only `machines` as a step. The other machines keep the release. */
+export function upgradeSome(scene: Scene, machines: readonly string[]): Promise<void> {
+  return play(scene, { events: [], seconds: 0 }, async () => {
+    await replaceProgram(scene.site, machines);
+    await scene.observer.recalibrateMemory();
+  });
+}
+
 /** docs/operate/upgrades.md, "Upgrade by hand": lab hosts have no dpkg. */
-async function upgradeByHand(site: Site): Promise<void> {
-  const { cluster } = site;
-  for (const machine of MACHINES) {
-    await cluster.stopHost(machine);
-    await cluster.startHost(machine, [], SKEIN);
+async function replaceProgram(site: Site, machines: readonly string[]): Promise<void> {
+  for (const machine of machines) {
+    await site.cluster.stopHost(machine);
+    await site.cluster.startHost(machine, [], SKEIN);
     await site.healthy();
   }
+}
+
+async function upgradeByHand(site: Site): Promise<void> {
+  const { cluster } = site;
+  await replaceProgram(site, MACHINES);
   for (const node of NODES) {
     const { version } = await cluster.report(node);
     if (version !== VERSION) throw new Error(`${node} runs ${version}, not ${VERSION}`);
