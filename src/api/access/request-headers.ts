@@ -5,7 +5,6 @@
 
 import 'reflect-metadata';
 import type { X509Certificate } from 'node:crypto';
-import type { IncomingMessage } from 'node:http';
 import type { TLSSocket } from 'node:tls';
 import { X509Certificate as Parsed } from '@peculiar/x509';
 import type { Clock } from '../../lib/clock.ts';
@@ -13,6 +12,7 @@ import type { Logger } from '../../lib/logger.ts';
 import { chainFault } from '../../lib/outbound/verify-chain.ts';
 import type { AuthenticatingProxy } from '../auth/authenticator.ts';
 import { decodeKey, headersOf } from '../auth/impersonation.ts';
+import type { HttpRequest } from '../http/request.ts';
 import { createRefusalLog, type Refusal } from '../refusal-log.ts';
 import type { UserInfo } from '../types.ts';
 
@@ -101,7 +101,7 @@ function faultOf(leaf: X509Certificate, options: ProxyOptions, nowMs: number): R
   return { problem, detail: name };
 }
 
-function namedUser(request: IncomingMessage, options: ProxyOptions): UserInfo | undefined {
+function namedUser(request: HttpRequest, options: ProxyOptions): UserInfo | undefined {
   const headers = headersOf(request, '');
   // Node reads a header as Latin-1, where proxies write UTF-8.
   const valuesOf = (name: string) =>

@@ -2,7 +2,6 @@
 
 import type { IncomingMessage, OutgoingHttpHeaders } from 'node:http';
 import { type Agent, request as httpsRequest } from 'node:https';
-import type { Readable } from 'node:stream';
 import { abortableWait, withDeadline } from '../../lib/async.ts';
 import type { Clock } from '../../lib/clock.ts';
 import { messageOf } from '../../lib/errors.ts';
@@ -16,6 +15,7 @@ import type {
 import type { RemoteVersion } from '../discovery/documents.ts';
 import type { ResourceEntry } from '../discovery/resource-entries.ts';
 import { tooManyRequests } from '../http/errors.ts';
+import type { HttpRequest } from '../http/request.ts';
 import { endpointsOf, resolveService, type ServiceComponents } from '../objects/pick-endpoint.ts';
 import type { V2Part } from '../openapi/document-writer.ts';
 import type { RemoteOpenApi } from '../openapi/documents.ts';
@@ -40,7 +40,7 @@ export type BackendRequest = {
   /** Default GET. */
   readonly method?: string | undefined;
   readonly headers?: OutgoingHttpHeaders;
-  readonly body?: string | Readable | undefined;
+  readonly body?: string | Pick<HttpRequest, 'pipe'> | undefined;
   readonly signal: AbortSignal;
 };
 

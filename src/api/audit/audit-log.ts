@@ -4,13 +4,14 @@
  */
 
 import { randomUUID } from 'node:crypto';
-import type { IncomingMessage, ServerResponse } from 'node:http';
+import type { ServerResponse } from 'node:http';
 import type { Clock } from '../../lib/clock.ts';
 import { parseJson } from '../../lib/exact-json.ts';
 import { counter, type Series } from '../../lib/instruments.ts';
 import type { Registry } from '../../lib/metrics.ts';
 import { receivedBody } from '../http/body.ts';
 import { type AnswerObserver, observeAnswer } from '../http/exchange.ts';
+import type { HttpRequest } from '../http/request.ts';
 import { decodeProtobuf } from '../protobuf/decode.ts';
 import type { UserInfo } from '../types.ts';
 import {
@@ -40,7 +41,7 @@ export type AuditLogComponents = {
 
 /** One request as received. */
 export type Audited = {
-  readonly request: IncomingMessage;
+  readonly request: HttpRequest;
   readonly response: ServerResponse;
   readonly attributes: AuditedRequest;
   readonly apiVersion?: string;
@@ -177,7 +178,7 @@ function factsOf({ request, response, apiVersion }: Audited) {
 }
 
 /** The body that was read; undefined if the client disconnected before its end. */
-async function bodyOf(request: IncomingMessage): Promise<Buffer | undefined> {
+async function bodyOf(request: HttpRequest): Promise<Buffer | undefined> {
   const bytes = await receivedBody(request)?.catch(() => undefined);
   return bytes === undefined || bytes.length === 0 ? undefined : bytes;
 }
@@ -198,7 +199,7 @@ function objectOf(type: string, parts: readonly Buffer[]): unknown {
 }
 
 /** `sourceIPs`: the forwarding headers, as far as given, and the peer's address. */
-function sourcesOf({ headers, socket }: IncomingMessage): string[] {
+function sourcesOf({ headers, socket }: HttpRequest): string[] {
   const forwarded = [headers['x-forwarded-for'] ?? []].flat().flatMap((text) => text.split(','));
   const all = [...forwarded, headers['x-real-ip'] ?? [], socket.remoteAddress ?? []].flat();
   const addresses = all.map((text) => text.trim().replace(/^::ffff:/, '')).filter(Boolean);

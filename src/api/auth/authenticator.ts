@@ -5,11 +5,11 @@
  * as anonymous, since the mistake would go unnoticed.
  */
 
-import type { IncomingMessage } from 'node:http';
 import type { TLSSocket } from 'node:tls';
 import type { Clock } from '../../lib/clock.ts';
 import { unmappedIp } from '../../lib/ip.ts';
 import type { Registry } from '../../lib/metrics.ts';
+import type { HttpRequest } from '../http/request.ts';
 import type { LogRefusal, Refusal, Refuse } from '../refusal-log.ts';
 import { failure } from '../status.ts';
 import type { UserInfo } from '../types.ts';
@@ -23,21 +23,21 @@ import { vouchedOf } from './vouched.ts';
 /** Authenticates a request; undefined if it must be refused. Logs the reason of each refusal. */
 export interface Authenticator {
   /** Rejects with 403 if a page of another site makes a browser show its certificate. */
-  authenticate(request: IncomingMessage): Promise<UserInfo | undefined>;
+  authenticate(request: HttpRequest): Promise<UserInfo | undefined>;
   /**
    * Like `authenticate`, for public paths. A request without credentials is anonymous there, unless
    * the path is for health or version and `isAnonymousAt` returns false for it.
    */
-  authenticateAtOpenPath(request: IncomingMessage): Promise<UserInfo | undefined>;
+  authenticateAtOpenPath(request: HttpRequest): Promise<UserInfo | undefined>;
   /**
    * The cause of a refusal, if the sender may know it: the client certificate has expired or is not
    * yet valid.
    */
-  explainRefusal(request: IncomingMessage): string | undefined;
+  explainRefusal(request: HttpRequest): string | undefined;
   /** Logs a refusal that the caller has decided, and keeps it for `refusalOf`. */
-  refuse(request: IncomingMessage, refusal: Refusal): undefined;
+  refuse(request: HttpRequest, refusal: Refusal): undefined;
   /** Why the request was refused, for the audit log. The sender must not learn it. */
-  refusalOf(request: IncomingMessage): Refusal | undefined;
+  refusalOf(request: HttpRequest): Refusal | undefined;
   /**
    * The user of a bearer token, and the audiences of `wanted` for which it is valid (TokenReview).
    * The reason of a refusal goes to `refuse`, by default the log. Rejects with 429 if too many
@@ -59,9 +59,9 @@ export type TokenVerifier = (
 
 export type AuthenticatingProxy = {
   /** The user that the request's headers name, if it has come with the proxy's certificate. */
-  userOf(request: IncomingMessage): UserInfo | undefined;
+  userOf(request: HttpRequest): UserInfo | undefined;
   /** Takes those headers out of `request.headers`, so that they are passed on to nobody. */
-  removeHeaders(request: IncomingMessage): void;
+  removeHeaders(request: HttpRequest): void;
 };
 
 /**
@@ -137,9 +137,9 @@ export function createAuthenticator(
     ...verifiers,
   ];
   const largeTokens = new LargeTokens();
-  const refusals = new WeakMap<IncomingMessage, Refusal>();
+  const refusals = new WeakMap<HttpRequest, Refusal>();
 
-  function refuse(request: IncomingMessage, refusal: Refusal): undefined {
+  function refuse(request: HttpRequest, refusal: Refusal): undefined {
     refusals.set(request, refusal);
     const { remoteAddress } = request.socket;
     logRefusal?.(refusal, remoteAddress && unmappedIp(remoteAddress));
@@ -168,14 +168,14 @@ export function createAuthenticator(
     return onRefusal?.(reasons[0] ?? whyUnknown(token, isForApi));
   }
 
-  function anonymousAt(request: IncomingMessage, isOpen: boolean): UserInfo | undefined {
+  function anonymousAt(request: HttpRequest, isOpen: boolean): UserInfo | undefined {
     const [path = ''] = (request.url ?? '').split('?', 1);
     if (isOpen && !OF_SERVER.test(path)) return ANONYMOUS;
     const isAllowed = isAnonymousAt?.(path) ?? (anonymous || isOpen);
     return isAllowed ? ANONYMOUS : refuse(request, { problem: NO_CREDENTIAL });
   }
 
-  async function userOf(request: IncomingMessage, isOpen: boolean): Promise<UserInfo | undefined> {
+  async function userOf(request: HttpRequest, isOpen: boolean): Promise<UserInfo | undefined> {
     const vouched = vouchedOf(request);
     if (vouched !== undefined) return vouched.user;
     const named = proxy?.userOf(request);
@@ -242,7 +242,7 @@ function whyUnknown(token: string, isForApi: boolean): Refusal {
 }
 
 /** The token in the Authorization header, or in the subprotocols of a WebSocket. */
-export function bearerToken(request: IncomingMessage): string | undefined {
+export function bearerToken(request: HttpRequest): string | undefined {
   const header = request.headers.authorization;
   if (header !== undefined) {
     return header.slice(0, 7).toLowerCase() === 'bearer ' ? header.slice(7).trim() : undefined;

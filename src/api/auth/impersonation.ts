@@ -4,7 +4,7 @@
  * own.
  */
 
-import type { IncomingMessage } from 'node:http';
+import type { HttpRequest } from '../http/request.ts';
 import { badRequest } from '../status.ts';
 import type { UserInfo } from '../types.ts';
 import { type Attributes, type Authorizer, decide, refusal } from './authorizer.ts';
@@ -17,7 +17,7 @@ const NOWHERE = { group: '', version: '', subresource: '', namespace: '' };
 const ACCOUNT = /^system:serviceaccount:([^:]+):([^:]+)$/;
 
 /** True if any impersonation header is present. */
-export function asksToImpersonate(request: IncomingMessage): boolean {
+export function asksToImpersonate(request: HttpRequest): boolean {
   for (const name in request.headers) if (name.startsWith(PREFIX)) return true;
   return false;
 }
@@ -27,7 +27,7 @@ export function asksToImpersonate(request: IncomingMessage): boolean {
  * permission, 400 for headers without a user.
  */
 export function impersonate(
-  request: IncomingMessage,
+  request: HttpRequest,
   user: UserInfo,
   authorizer: Authorizer,
 ): UserInfo | Promise<UserInfo> {
@@ -84,10 +84,7 @@ async function requireAll(authorizer: Authorizer, needs: readonly Attributes[]):
 }
 
 /** All values of each header that begins with `prefix`, by lower-case name. */
-export function headersOf(
-  { rawHeaders }: IncomingMessage,
-  prefix: string,
-): Record<string, string[]> {
+export function headersOf({ rawHeaders }: HttpRequest, prefix: string): Record<string, string[]> {
   const headers: Record<string, string[]> = Object.create(null);
   for (let at = 0; at + 1 < rawHeaders.length; at += 2) {
     const name = rawHeaders[at]?.toLowerCase() ?? '';

@@ -3,9 +3,9 @@
  * therefore known before the first request arrives.
  */
 
-import type { IncomingMessage } from 'node:http';
 import type { Duplex } from 'node:stream';
 import type { Vouched } from '../../contracts/site-access.ts';
+import type { HttpRequest } from '../http/request.ts';
 
 const VOUCHED = Symbol('vouched user');
 type Marked = Duplex & { [VOUCHED]?: Vouched };
@@ -16,6 +16,6 @@ export function vouchFor(connection: Marked, vouched: Vouched): void {
 }
 
 /** The user that the hub vouches for; undefined for a request that arrived on the API's port. */
-export function vouchedOf({ socket }: IncomingMessage): Vouched | undefined {
+export function vouchedOf({ socket }: HttpRequest): Vouched | undefined {
   return (socket as Marked)[VOUCHED];
 }

@@ -1,8 +1,9 @@
 /** What the request handler knows of the console. The rest is loaded at its first use. */
 
-import type { IncomingMessage, ServerResponse } from 'node:http';
+import type { ServerResponse } from 'node:http';
 import type { TokenLookup } from '../auth/authenticator.ts';
 import type { Exchange } from '../http/exchange.ts';
+import type { HttpRequest } from '../http/request.ts';
 import type { Refuse } from '../refusal-log.ts';
 import type { UserInfo } from '../types.ts';
 import type { SessionEndpoints } from './session-endpoints.ts';
@@ -38,7 +39,7 @@ export class ConsoleGate {
    * If the URL is a port link, removes the link's prefix from it and returns that. Called first, so
    * that no log sees the credential in it.
    */
-  takeLink(request: IncomingMessage): string | undefined {
+  takeLink(request: HttpRequest): string | undefined {
     const { url = '' } = request;
     const end = url.startsWith(LINKS_PATH) ? url.indexOf('/', LINKS_PATH.length) : -1;
     if (end < 0) return undefined;
@@ -51,7 +52,7 @@ export class ConsoleGate {
    * sandboxed page may read the responses of its own port link. Cookies and certificates are never
    * allowed. Returns true if the request was a preflight, which has then been answered.
    */
-  allowOrigin({ headers, method }: IncomingMessage, response: ServerResponse, isLink: boolean) {
+  allowOrigin({ headers, method }: HttpRequest, response: ServerResponse, isLink: boolean) {
     const { origin } = headers;
     if (origin === undefined || headers['sec-fetch-site'] === 'same-origin') return false;
     if (!isLink && !this.#components.servers().some((one) => one.origin === origin)) return false;

@@ -3,7 +3,6 @@
  * they give nobody more than the credential that was shown.
  */
 
-import type { IncomingMessage } from 'node:http';
 import type { TLSSocket } from 'node:tls';
 import type { ConsoleSession, LoginCode, PortLink } from '../../contracts/console-session.ts';
 import { bearerToken } from '../auth/authenticator.ts';
@@ -11,6 +10,7 @@ import { asksToImpersonate } from '../auth/impersonation.ts';
 import { readBody } from '../http/body.ts';
 import { unknownPath } from '../http/errors.ts';
 import type { Exchange } from '../http/exchange.ts';
+import type { HttpRequest } from '../http/request.ts';
 import { describeRefusal, type Refuse } from '../refusal-log.ts';
 import { type ApiError, badRequest, failure } from '../status.ts';
 import { CODE_SECONDS, LoginCodes } from './login-codes.ts';
@@ -166,7 +166,7 @@ export class SessionEndpoints {
   }
 
   /** Logs a refusal whose reason the sender may know, and returns the 401 for it. */
-  #refused(request: IncomingMessage, why: string): ApiError {
+  #refused(request: HttpRequest, why: string): ApiError {
     this.#authenticator().refuse(request, { problem: `a login at the console: ${why}` });
     return failure(401, 'Unauthorized', why);
   }

@@ -1,8 +1,8 @@
 /** Reads a request's body whole, within a limit of size; the server's request timeout bounds its time. */
 
-import type { IncomingMessage } from 'node:http';
 import { SkeinError } from '../../lib/errors.ts';
 import { failure } from '../status.ts';
+import { bodyStreamOf, type HttpRequest, onBodyEnd } from './request.ts';
 
 /** Largest body, as upstream's. */
 const BODY_BYTES_MAX = 3 * 1024 * 1024;
@@ -16,13 +16,13 @@ export type Arrival = {
 };
 
 const ARRIVAL = Symbol('the body that arrives');
-type RequestWithBody = IncomingMessage & { [ARRIVAL]?: Arrival };
+type RequestWithBody = HttpRequest & { [ARRIVAL]?: Arrival };
 
 /**
  * The body's bytes; repeated calls return the same ones. Rejects with ApiError 413 when too large,
  * SkeinError aborted when the client goes away.
  */
-export function readBody(request: IncomingMessage): Promise<Buffer> {
+export function readBody(request: HttpRequest): Promise<Buffer> {
   return receiveBody(request).bytes;
 }
 
@@ -48,7 +48,7 @@ export function abandonBody(request: RequestWithBody, error: Error): void {
   arrival.refuse(error);
 }
 
-function receive(request: IncomingMessage, bytesMax: number): Arrival {
+function receive(request: HttpRequest, bytesMax: number): Arrival {
   const { promise: bytes, resolve, reject } = Promise.withResolvers<Buffer>();
   const chunks: Buffer[] = [];
   let size = 0;
@@ -65,23 +65,24 @@ function receive(request: IncomingMessage, bytesMax: number): Arrival {
     refuse(tooLarge(bytesMax));
     return { bytes, refuse };
   }
-  request.on('data', (chunk: Buffer) => {
+  const body = bodyStreamOf(request);
+  body.on('data', (chunk: Buffer) => {
     size += chunk.length;
     if (isSettled) return;
     if (size <= bytesMax) chunks.push(chunk);
     else refuse(tooLarge(bytesMax));
   });
-  request.on('end', () => {
+  onBodyEnd(request, () => {
     isSettled = true;
     const [first] = chunks;
     resolve(first !== undefined && chunks.length === 1 ? first : Buffer.concat(chunks));
   });
   const gone = () => {
-    if (request.complete) return;
+    if (isSettled || request.complete) return;
     reject(new SkeinError('aborted', 'the client went away before its body ended'));
   };
-  request.on('error', gone);
-  request.on('close', gone);
+  body.on('error', gone);
+  body.on('close', gone);
   return { bytes, refuse };
 }
 
@@ -89,11 +90,12 @@ function receive(request: IncomingMessage, bytesMax: number): Arrival {
  * Discards the rest of the body: a client whose connection is closed while it sends does not see
  * the error. Beyond a limit, the connection is closed all the same.
  */
-function discard(request: IncomingMessage): void {
+function discard(request: HttpRequest): void {
   let left = DISCARDED_BYTES_MAX;
-  request.on('data', (chunk: Buffer) => {
+  const body = bodyStreamOf(request);
+  body.on('data', (chunk: Buffer) => {
     left -= chunk.length;
-    if (left < 0) request.destroy();
+    if (left < 0) body.destroy();
   });
 }
 

@@ -1,12 +1,13 @@
 /** One request in progress: URL, user, and response. */
 
-import type { IncomingMessage, ServerResponse } from 'node:http';
+import type { ServerResponse } from 'node:http';
 import type { Duplex } from 'node:stream';
 import type { RequestContext, UserInfo } from '../types.ts';
 import type { Query } from './query.ts';
+import type { HttpRequest } from './request.ts';
 
 export type Exchange = {
-  readonly request: IncomingMessage;
+  readonly request: HttpRequest;
   readonly response: ServerResponse;
   /** Path of the URL, still percent-encoded. */
   readonly path: string;

@@ -1,26 +1,26 @@
 /**
- * HTTP/2 (RFC 9113) for clients that negotiate it, as all Go clients do. Each request uses Node's
- * compatibility classes, which are used like those of HTTP/1.1; what they lack is added here.
+ * HTTP/2 (RFC 9113) for clients that negotiate it, as all Go clients do. Each response uses Node's
+ * compatibility class, which is used like that of HTTP/1.1; what it lacks is added here.
  */
 
-import type { IncomingMessage, ServerResponse } from 'node:http';
+import type { ServerResponse } from 'node:http';
 import {
-  Http2ServerRequest,
   Http2ServerResponse,
-  type IncomingHttpHeaders,
   performServerHandshake,
   type ServerHttp2Session,
   type ServerHttp2Stream,
 } from 'node:http2';
+import { Duplex } from 'node:stream';
 import type { TLSSocket } from 'node:tls';
 import { type Clock, systemClock, type Timer } from '../../lib/clock.ts';
 import type { LogRefusal } from '../refusal-log.ts';
 import { HEAD_BYTES_MAX, HEADERS_MAX } from './head-limits.ts';
+import { Http2Request, type HttpRequest } from './request.ts';
 
 export type Http2Options = {
   /** An idle connection is closed after this time. */
   readonly idleMs: number;
-  readonly onRequest: (request: IncomingMessage, response: ServerResponse) => void;
+  readonly onRequest: (request: HttpRequest, response: ServerResponse) => void;
   readonly logRefusal: LogRefusal;
   /** Default: the machine's clock. */
   readonly clock?: Clock;
@@ -57,6 +57,8 @@ const ABANDONED_BYTES_MAX = (SESSION_MEMORY_MAX * 1e6) / 2;
  * have this many refused, if it replaces all of its streams at once.
  */
 const REJECTED_STREAMS_MAX = STREAMS_MAX;
+/** See `destroyStream`. */
+const CLOSED_WHILE_WRITING = new Error('the stream has closed before its last write completed');
 
 /** The connections of one server. */
 export class Http2Connections {
@@ -97,12 +99,16 @@ export class Http2Connections {
       stream.on('close', onStreamClose);
       stream.on('aborted', destroyIfClosed);
       stream.on('end', destroyIfClosed);
-      const request = new Request(stream, headers, rawHeaders, socket);
-      const response = new Http2ServerResponse(stream);
+      // The request's handler learns of an error from the response's 'close'.
+      stream.on('error', ignore);
+      stream.destroy = destroyStream;
+      const request = new Http2Request(stream, socket, headers, rawHeaders);
+      const response = new Http2ServerResponse(stream) as unknown as ServerResponse;
+      (response as { req: HttpRequest }).req = request;
       // For HEAD, Node emits the response's 'close' only after `end`, even if the client has gone.
       if (request.method === 'HEAD') stream.once('close', () => response.end());
       if (headers.expect === '100-continue') response.writeContinue();
-      onRequest(request as unknown as IncomingMessage, response as unknown as ServerResponse);
+      onRequest(request, response);
     });
     session.once('connect', () => session.setLocalWindowSize(SESSION_WINDOW_BYTES));
     // A protocol error or broken connection only affects the client's own requests, and each of
@@ -167,31 +173,15 @@ function destroyIfClosed(this: ServerHttp2Stream): void {
   if (this.closed && !this.writableFinished) this.destroy();
 }
 
-class Request extends Http2ServerRequest {
-  /** The connection itself: the client's identity is cached by it. */
-  override readonly socket: TLSSocket;
-
-  constructor(
-    stream: ServerHttp2Stream,
-    headers: IncomingHttpHeaders,
-    rawHeaders: readonly string[],
-    socket: TLSSocket,
-  ) {
-    super(stream, asInHttp1(headers, stream.endAfterHeaders), {}, rawHeaders);
-    this.socket = socket;
-  }
-
-  override _destroy(error: Error | null, callback: (error?: Error | null) => void): void {
-    if (!this.complete) this.stream.destroy();
-    callback(error);
-  }
+/**
+ * If a request's body has been read, Node destroys the stream while the last write of the response
+ * is still pending. When that write completes, Node creates an error that nobody receives, unless
+ * the stream has an error already. Its stack trace would cost more than parsing a small body.
+ */
+function destroyStream(this: ServerHttp2Stream, error?: Error): ServerHttp2Stream {
+  const isWriting = this.closed && this.writableLength > 0;
+  Duplex.prototype.destroy.call(this, error ?? (isWriting ? CLOSED_WHILE_WRITING : undefined));
+  return this;
 }
 
-/** Adds headers that HTTP/2 expresses differently (RFC 9113, 8.2.2 and 8.3.1). */
-function asInHttp1(headers: IncomingHttpHeaders, withoutBody: boolean): IncomingHttpHeaders {
-  headers.host ??= headers[':authority'];
-  if (!withoutBody && headers['content-length'] === undefined) {
-    headers['transfer-encoding'] = 'chunked';
-  }
-  return headers;
-}
+function ignore(): void {}

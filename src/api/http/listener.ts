@@ -22,6 +22,7 @@ import { Http2Connections } from './http2.ts';
 import { refuseConnection } from './malformed-requests.ts';
 import { byServerName, type CertificateFor } from './named-certificates.ts';
 import { endPause, UNACKNOWLEDGED_MS } from './paused-readers.ts';
+import { bodyStreamOf, type HttpRequest } from './request.ts';
 
 export type ListenerOptions = {
   /** Default all addresses. */
@@ -48,7 +49,7 @@ export type ListenerOptions = {
 export type Handler = {
   /** Handles one request; `upgrade` is set if the client asked for one. Never rejects. */
   handle(
-    request: IncomingMessage,
+    request: HttpRequest,
     response: ServerResponse,
     upgrade?: Exchange['upgrade'],
   ): Promise<void>;
@@ -126,7 +127,7 @@ export function createListener(
   /** The responses of HTTP/1.1 in progress, by a running number. */
   const responses = new InFlightMap<number, ServerResponse>();
   let [lastId, lastShedId] = [0, 0];
-  const answer = async (request: IncomingMessage, response: ServerResponse) => {
+  const answer = async (request: HttpRequest, response: ServerResponse) => {
     try {
       await handler.handle(request, response);
     } catch (error) {
@@ -289,8 +290,9 @@ async function listen(
  * until they have finished sending, and an HTTP/2 stream with unread data is never released. Node
  * itself disposes of a body that nothing has started to read.
  */
-function discardUpload(request: IncomingMessage): void {
-  if (request.readableFlowing !== null && !request.readableEnded) request.unpipe().resume();
+function discardUpload(request: HttpRequest): void {
+  const body = bodyStreamOf(request);
+  if (body.readableFlowing !== null && !body.readableEnded) body.unpipe().resume();
 }
 
 /**

@@ -1,9 +1,8 @@
 /** Streams whose client may stop reading for a long time, as a pager does. */
 
-import type { IncomingMessage } from 'node:http';
-import { Http2ServerRequest } from 'node:http2';
 import type { Socket } from 'node:net';
 import { setTcpUserTimeout } from '../../lib/linux/tcp-user-timeout.ts';
+import { Http2Request, type HttpRequest } from './request.ts';
 
 /** A client that reads nothing of a stream for this long is disconnected. */
 export const READER_PATIENCE_MS = 3_600_000;
@@ -24,9 +23,9 @@ const pausableStreams = new WeakMap<Socket, number>();
  * only when the client has read them. Over HTTP/2, the reply to a ping shows that. Over HTTP/1.1,
  * the next request does, for which the listener calls `endPause`.
  */
-export function allowPauses(request: IncomingMessage | Http2ServerRequest): void {
+export function allowPauses(request: HttpRequest): void {
   const { socket } = request;
-  if (request instanceof Http2ServerRequest) {
+  if (request instanceof Http2Request) {
     const { stream } = request;
     const { session } = stream;
     // The stream has closed already.

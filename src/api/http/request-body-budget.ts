@@ -7,6 +7,7 @@
 import { receiveBody } from './body.ts';
 import { tooManyRequests } from './errors.ts';
 import type { Exchange } from './exchange.ts';
+import { bodyStreamOf } from './request.ts';
 
 const BYTES_MAX = 128 * 1024 * 1024;
 /** Bodies that are known to be smaller are not counted. */
@@ -38,7 +39,7 @@ export class RequestBodyBudget {
     if (encoding === undefined && Number(declared) <= SMALL_BYTES) return settled;
     const large: LargeBody = { bytes: 0, refuse: () => arrival.refuse(tooManyRequests()) };
     this.#arriving.add(large);
-    request.on('data', (chunk: Buffer) => {
+    bodyStreamOf(request).on('data', (chunk: Buffer) => {
       if (!this.#arriving.has(large)) return;
       large.bytes += chunk.length;
       this.#bytes += chunk.length;

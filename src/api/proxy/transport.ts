@@ -16,6 +16,7 @@ import { unmappedIp } from '../../lib/ip.ts';
 import { TOKEN_SUBPROTOCOL } from '../auth/authenticator.ts';
 import type { Exchange } from '../http/exchange.ts';
 import { READER_PATIENCE_MS } from '../http/paused-readers.ts';
+import type { HttpRequest } from '../http/request.ts';
 import { takeConnection } from '../streams/takeover.ts';
 
 /** RFC 9110, 7.6.1. */
@@ -85,7 +86,7 @@ export function failWithRequest(answer: IncomingMessage, request: ClientRequest)
 }
 
 /** The request headers for the container. */
-export function requestHeaders(request: IncomingMessage, path: string): OutgoingHttpHeaders {
+export function requestHeaders(request: HttpRequest, path: string): OutgoingHttpHeaders {
   const headers = endToEnd(request.headers);
   for (const name in headers) if (OURS.test(name)) delete headers[name];
   const protocols = (request.headers['sec-websocket-protocol'] ?? '')

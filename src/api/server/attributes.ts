@@ -1,16 +1,16 @@
 /** Attributes of a request, for authorization, flow control and the audit log. */
 
-import type { IncomingMessage } from 'node:http';
 import { type FieldSelector, parseFieldSelector } from '../../resources/common/fields.ts';
 import type { Attributes } from '../auth/authorizer.ts';
 import { parsePath, type ResourcePath } from '../http/path.ts';
 import type { Query } from '../http/query.ts';
+import type { HttpRequest } from '../http/request.ts';
 import { verbOf } from './resources.ts';
 
 export type ResourceAttributes = Extract<Attributes, { resource: string }>;
 
 type RequestInfo = {
-  readonly request: IncomingMessage;
+  readonly request: HttpRequest;
   /** Still percent-encoded. */
   readonly path: string;
   readonly query: Query;
@@ -60,7 +60,7 @@ export function readsNodeLeases({ verb, group, resource, namespace }: ResourceAt
 }
 
 /** The verb of a non-resource request. */
-export function methodVerb({ method = 'GET' }: IncomingMessage): string {
+export function methodVerb({ method = 'GET' }: HttpRequest): string {
   return method === 'HEAD' ? 'get' : method.toLowerCase();
 }
 

@@ -1,10 +1,10 @@
 /** The deadline of a request, which its client can shorten with the query parameter `timeout`. */
 
-import type { IncomingMessage } from 'node:http';
 import { SkeinError } from '../../lib/errors.ts';
 import { goDurationMs } from '../../resources/common/go-duration.ts';
 import type { Exchange } from '../http/exchange.ts';
 import { parsePath } from '../http/path.ts';
+import type { HttpRequest } from '../http/request.ts';
 import { attributesOf, methodVerb } from './attributes.ts';
 import { isLongRunning } from './flow-gate.ts';
 
@@ -28,7 +28,7 @@ export function deadlineOf(asked: Asked, maxMs: number): Deadline {
 }
 
 /** The error of a request whose deadline has passed. */
-export function deadlineError(request: IncomingMessage, deadlineMs: number): SkeinError {
+export function deadlineError(request: HttpRequest, deadlineMs: number): SkeinError {
   const late = `the request did not complete within ${deadlineMs} ms`;
   // A write that the cluster has already received cannot be taken back.
   const outcome = methodVerb(request) === 'get' ? '' : '; a write may have been applied';

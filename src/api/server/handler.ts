@@ -3,7 +3,7 @@
  * every error becomes a Status. Nothing thrown here reaches the process.
  */
 
-import type { IncomingMessage, ServerResponse } from 'node:http';
+import type { ServerResponse } from 'node:http';
 import type { Duplex } from 'node:stream';
 import type { Clock } from '../../lib/clock.ts';
 import type { Logger } from '../../lib/logger.ts';
@@ -19,6 +19,7 @@ import type { Exchange } from '../http/exchange.ts';
 import { type HealthCheck, healthPath, serveHealth } from '../http/health.ts';
 import type { Handler } from '../http/listener.ts';
 import { Query } from '../http/query.ts';
+import type { HttpRequest } from '../http/request.ts';
 import { sendStatus, sendValue } from '../http/respond.ts';
 import type { RequestMetrics, RouteLabels } from '../metrics/request-metrics.ts';
 import { describeRefusal, type Refuse } from '../refusal-log.ts';
@@ -84,7 +85,7 @@ export class RequestHandler implements Handler {
   }
 
   async handle(
-    request: IncomingMessage,
+    request: HttpRequest,
     response: ServerResponse,
     upgrade?: { readonly socket: Duplex; readonly head: Buffer },
   ): Promise<void> {
@@ -197,7 +198,7 @@ export class RequestHandler implements Handler {
     this.#endAudit(request, trail);
   }
 
-  #endAudit(request: IncomingMessage, trail: AuditTrail | undefined): void {
+  #endAudit(request: HttpRequest, trail: AuditTrail | undefined): void {
     if (trail === undefined) return;
     const refusal = this.#components.authenticator.refusalOf(request);
     if (refusal !== undefined) trail.annotate(REFUSAL_ANNOTATION, describeRefusal(refusal));
@@ -256,7 +257,7 @@ export class RequestHandler implements Handler {
     sendValue(response, 200, this.#version);
   }
 
-  #servedAs(sender: UserInfo, request: IncomingMessage): UserInfo | Promise<UserInfo> {
+  #servedAs(sender: UserInfo, request: HttpRequest): UserInfo | Promise<UserInfo> {
     if (!asksToImpersonate(request)) return sender;
     return impersonate(request, sender, this.#components.authorizer);
   }
@@ -285,7 +286,7 @@ export class RequestHandler implements Handler {
  * Throws 403 for a user of the hub whom this site refuses. The reason is also sent as a warning, as
  * it is for a 401.
  */
-function requireAccess(request: IncomingMessage, warnings: string[]): void {
+function requireAccess(request: HttpRequest, warnings: string[]): void {
   const refusal = vouchedOf(request)?.refusal;
   if (refusal === undefined) return;
   warnings.push(refusal);

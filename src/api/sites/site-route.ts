@@ -1,10 +1,10 @@
 /** Recognizes the requests that are meant for a site. */
 
-import type { IncomingMessage } from 'node:http';
 import type { TLSSocket } from 'node:tls';
 import { SITES_DOMAIN, sitePath } from '../../contracts/site-access.ts';
 import type { Exchange } from '../http/exchange.ts';
 import type { ResourcePath } from '../http/path.ts';
+import type { HttpRequest } from '../http/request.ts';
 
 const SUFFIX = `.${SITES_DOMAIN}`;
 const SELF_REVIEW = /^apis\/auth(entic|oriz)ation\.k8s\.io\/v1\/selfsubject(access|rules)?reviews$/;
@@ -15,7 +15,7 @@ const SELF_REVIEW = /^apis\/auth(entic|oriz)ation\.k8s\.io\/v1\/selfsubject(acce
  * if a site's discovery has `..` in the name of a group. Either request would otherwise act on the
  * hub.
  */
-export function confineToSite(request: IncomingMessage): void {
+export function confineToSite(request: HttpRequest): void {
   const { servername } = request.socket as TLSSocket;
   if (typeof servername !== 'string' || !servername.endsWith(SUFFIX)) return;
   const prefix = `${sitePath(encodeURIComponent(servername.slice(0, -SUFFIX.length)))}/`;

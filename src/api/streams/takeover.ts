@@ -7,6 +7,7 @@ import { type ServerOptions, WebSocketServer } from 'ws';
 import type { Clock } from '../../lib/clock.ts';
 import { type Exchange, observerOf } from '../http/exchange.ts';
 import { allowPauses, READER_PATIENCE_MS } from '../http/paused-readers.ts';
+import type { HttpRequest } from '../http/request.ts';
 import { warningValues } from '../http/respond.ts';
 import { badRequest } from '../status.ts';
 import { ClientWebSocket } from './websocket.ts';
@@ -15,7 +16,7 @@ import { ClientWebSocket } from './websocket.ts';
 const MESSAGE_BYTES_MAX = 4 * 1024 * 1024;
 
 /** The extra headers of the handshake response, for each WebSocket request. */
-const handshakes = new WeakMap<IncomingMessage, readonly string[]>();
+const handshakes = new WeakMap<HttpRequest, readonly string[]>();
 
 /** The library's types lack `closeTimeout`. */
 const SERVER_OPTIONS: ServerOptions & { readonly closeTimeout: number } = {
@@ -56,7 +57,8 @@ export function acceptWebSocket(
   clock: Clock,
 ): Promise<ClientWebSocket> {
   const head = exchange.upgrade?.head ?? Buffer.alloc(0);
-  const { request } = exchange;
+  // Only HTTP/1.1 has upgrades.
+  const request = exchange.request as IncomingMessage;
   // The library must not see the offer: it refuses the slash in the name of kubectl's tunnel.
   delete request.headers['sec-websocket-protocol'];
   const chosen = protocol === '' ? [] : [`Sec-WebSocket-Protocol: ${protocol}`];

@@ -1,9 +1,9 @@
 /** A request whose body will never end does not keep its place among those in progress. */
 
 import { once } from 'node:events';
-import type { IncomingMessage } from 'node:http';
 import { request } from 'node:https';
 import t, { type Test } from 'tap';
+import { bodyStreamOf, type HttpRequest } from '../../../src/api/http/request.ts';
 import { VirtualClock } from '../../support/virtual-clock.ts';
 import { type Harness, startServer } from './harness.ts';
 import { http2Client } from './http2-client.ts';
@@ -33,7 +33,7 @@ function identityOf({ authority, admin }: Harness) {
 }
 
 /** A server with room for one request; the first is authenticated once `delay` has resolved. */
-async function start(t: Test, delay: (incoming: IncomingMessage) => Promise<unknown>) {
+async function start(t: Test, delay: (incoming: HttpRequest) => Promise<unknown>) {
   const clock = new VirtualClock();
   const api = await startServer(t, { clock, requestsMax: 1, requestTimeoutMs: TIMEOUT_MS });
   const { authenticator } = api;
@@ -56,7 +56,8 @@ for (const [protocol, send] of Object.entries(SENDERS)) {
     t.test(`bodies: ${protocol}, the sender of ${body} leaves during authentication`, async (t) => {
       const { api, arrived, status, hasRoom } = await start(t, async (incoming) => {
         await once(incoming.socket, 'close').catch(() => undefined);
-        await api.until(() => incoming.destroyed || incoming.readableEnded);
+        const stream = bodyStreamOf(incoming);
+        await api.until(() => stream.destroyed || stream.readableEnded);
       });
       const leave = send(api, body);
       await arrived;

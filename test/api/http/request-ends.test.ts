@@ -105,7 +105,40 @@ t.test('http2: HEAD of a log or a proxy releases the pod', async (t) => {
   }
 });
 
+t.test('http2: an empty body may end before the server reads it', async (t) => {
+  const api = await startProxied(t, (request, response) => {
+    request.resume().once('end', () => response.end());
+  });
+  const { session } = clientOf(t, api);
+  const { authenticator } = api;
+  const { authenticate } = authenticator;
+  authenticator.authenticate = async (request) => {
+    await roundTrips(session);
+    return authenticate(request);
+  };
+  const post = async (path: string) => {
+    const stream = session.request({ ':method': 'POST', ':path': path }, { endStream: false });
+    const [headers] = await once(stream.end(), 'response');
+    return headers[':status'];
+  };
+  t.equal(await post(CONFIG_MAPS), 400, 'the body is no JSON');
+  for (const path of Object.values(PROXIED)) t.equal(await post(path), 200, path);
+});
+
 for (const [name, path] of Object.entries(PROXIED)) {
+  t.test(`http2: an upload that is reset does not reach its end: ${name}`, async (t) => {
+    const begun = Promise.withResolvers<void>();
+    const closed = Promise.withResolvers<boolean>();
+    const api = await startProxied(t, (request) => {
+      request.once('data', begun.resolve).once('close', () => closed.resolve(request.complete));
+    });
+    const stream = clientOf(t, api).session.request({ ':method': 'POST', ':path': path });
+    stream.write('a part');
+    await begun.promise;
+    stream.destroy();
+    t.equal(await closed.promise, false);
+  });
+
   t.test(`http2: an upload that is answered early releases its stream: ${name}`, async (t) => {
     const api = await startProxied(t, (_request, response) => response.writeHead(403).end('no'));
     const streams = collect<{ stream: ServerHttp2Stream }>(t, 'http2.server.stream.created');

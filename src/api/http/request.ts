@@ -1,0 +1,87 @@
+/**
+ * A request as the server's code sees it, whichever version of HTTP has carried it. Node's
+ * IncomingMessage is such a request. Node's class for HTTP/2 is not used: it pumps the body through
+ * a second stream, and costs a tenth of a small request's time even if there is no body.
+ */
+
+import type { IncomingMessage } from 'node:http';
+import type { IncomingHttpHeaders, ServerHttp2Stream } from 'node:http2';
+import type { Readable, Writable } from 'node:stream';
+import type { TLSSocket } from 'node:tls';
+
+export type HttpRequest = Pick<
+  IncomingMessage,
+  'method' | 'url' | 'headers' | 'rawHeaders' | 'socket' | 'complete'
+> & {
+  /** Writes the body to `destination`, and ends that only if the body has arrived whole. */
+  pipe(destination: Writable): void;
+};
+
+export class Http2Request implements HttpRequest {
+  readonly stream: ServerHttp2Stream;
+  readonly headers: IncomingHttpHeaders;
+  readonly rawHeaders: string[];
+  /** The connection itself: the client's identity is cached by it. */
+  readonly socket: TLSSocket;
+  readonly method: string | undefined;
+
+  constructor(
+    stream: ServerHttp2Stream,
+    socket: TLSSocket,
+    headers: IncomingHttpHeaders,
+    rawHeaders: string[],
+  ) {
+    this.stream = stream;
+    this.socket = socket;
+    this.headers = headers;
+    this.rawHeaders = rawHeaders;
+    this.method = headers[':method'];
+    // HTTP/2 expresses these two headers differently (RFC 9113, 8.2.2 and 8.3.1).
+    headers.host ??= headers[':authority'];
+    if (!stream.endAfterHeaders && headers['content-length'] === undefined) {
+      headers['transfer-encoding'] = 'chunked';
+    }
+  }
+
+  get url(): string | undefined {
+    return this.headers[':path'];
+  }
+
+  set url(url: string | undefined) {
+    this.headers[':path'] = url;
+  }
+
+  /**
+   * True if the whole body has been read, and the client still waits for the response. The stream's
+   * 'end' alone does not show that, because Node also ends a stream that the client has reset.
+   */
+  get complete(): boolean {
+    return this.stream.readableEnded && !this.stream.closed;
+  }
+
+  pipe(destination: Writable): void {
+    let isPiped = true;
+    onBodyEnd(this, () => isPiped && destination.end());
+    // What is read after an `unpipe` is missing from the destination.
+    destination.once('unpipe', () => {
+      isPiped = false;
+    });
+    if (!this.stream.readableEnded) this.stream.pipe(destination, { end: false });
+  }
+}
+
+/**
+ * The stream that emits the body's 'data'; destroying it ends the exchange. Use `onBodyEnd` in
+ * place of its 'end'.
+ */
+export function bodyStreamOf(request: HttpRequest): Readable {
+  return request instanceof Http2Request ? request.stream : (request as IncomingMessage);
+}
+
+/** Calls `listener` when the body has been read whole; never for a body that was cut off. */
+export function onBodyEnd(request: HttpRequest, listener: () => void): void {
+  if (!(request instanceof Http2Request)) bodyStreamOf(request).on('end', listener);
+  // An HTTP/2 stream with an empty body may end before anybody reads it.
+  else if (request.complete) listener();
+  else request.stream.on('end', () => request.complete && listener());
+}
