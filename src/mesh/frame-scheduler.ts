@@ -1,5 +1,5 @@
 /**
- * Orders the frames that yamux sends, so that small messages overtake bulk data. Nothing overtakes
+ * Orders the frames of a connection, so that small messages overtake bulk data. Nothing overtakes
  * bytes that TCP has taken, so bulk data waits here, in a queue per stream, for the connection's
  * send window. The queues take turns, a slice each. A stream with little in flight does not wait.
  *
@@ -7,13 +7,12 @@
  * stream bounds its queue.
  */
 
-import { Uint8ArrayList } from 'uint8arraylist';
 import type { Clock } from '../lib/clock.ts';
 import { SendWindow } from './send-window.ts';
 import {
-  decodeHeader,
-  encodeHeader,
-  FLAG_SYN,
+  connectionFrame,
+  dataFrame,
+  FLAG,
   FRAME_TYPE,
   HEADER_BYTES,
   isPlainWindowUpdate,
@@ -57,14 +56,14 @@ export class FrameScheduler {
 
   /** Sends a frame now or later. The data and the end of one stream keep their order. */
   send(frame: YamuxFrame): void {
-    const header = decodeHeader(frame);
-    const { stream } = header;
-    if (!isPlainWindowUpdate(header) && this.#queues.has(stream)) this.#enqueue(stream, frame);
-    else if (header.type !== FRAME_TYPE.data) this.#sink.send(frame);
+    const { stream } = frame;
+    if (this.#queues.has(stream) && !isPlainWindowUpdate(frame)) this.#enqueue(stream, frame);
+    else if (frame.type !== FRAME_TYPE.data) this.#sink.send(frame);
     else {
-      this.#window.maybeRestart(this.#clock.monotonicMs());
-      if (this.#mayPass(stream, frame.byteLength))
-        this.#transmit(stream, frame, this.#queues.size > 0);
+      const nowMs = this.#clock.monotonicMs();
+      this.#window.maybeRestart(nowMs);
+      if (this.#mayPass(stream, HEADER_BYTES + frame.length))
+        this.#transmit(frame, nowMs, this.#queues.size > 0);
       else {
         this.#enqueue(stream, frame);
         this.#fillWindow();
@@ -94,7 +93,7 @@ export class FrameScheduler {
     const queue = this.#queues.get(stream) ?? [];
     queue.push(frame);
     this.#queues.set(stream, queue);
-    this.#queuedBytes += frame.byteLength - HEADER_BYTES;
+    this.#queuedBytes += frame.payload.length;
   }
 
   #mayPass(stream: number, bytes: number): boolean {
@@ -116,24 +115,23 @@ export class FrameScheduler {
       this.#queues.delete(stream);
       if (queue.length > 0) this.#queues.set(stream, queue);
       for (const frame of slice) {
-        this.#queuedBytes -= frame.byteLength - HEADER_BYTES;
-        this.#transmit(stream, frame, true);
+        this.#queuedBytes -= frame.payload.length;
+        this.#transmit(frame, this.#clock.monotonicMs(), true);
       }
     }
   }
 
-  #transmit(stream: number, frame: YamuxFrame, isWaiting: boolean): void {
-    const bytes = frame.byteLength;
+  #transmit(frame: YamuxFrame, nowMs: number, isWaiting: boolean): void {
     this.#sink.send(frame);
-    this.ping(this.#window.sent(stream, bytes, this.#clock.monotonicMs(), isWaiting));
+    this.ping(
+      this.#window.sent(frame.stream, HEADER_BYTES + frame.payload.length, nowMs, isWaiting),
+    );
   }
 
   /** Sends a ping at once, if `id` is given. */
   ping(id: number | undefined): void {
     if (id === undefined) return;
-    this.#sink.send(
-      encodeHeader({ type: FRAME_TYPE.ping, flags: FLAG_SYN, stream: 0, length: id }),
-    );
+    this.#sink.send(connectionFrame(FRAME_TYPE.ping, FLAG.syn, id));
     this.#sink.flush();
   }
 }
@@ -144,13 +142,13 @@ function takeSlice(queue: YamuxFrame[], bytesMax: number): YamuxFrame[] {
   for (let room = bytesMax; room > 0; ) {
     const frame = queue.shift();
     if (frame === undefined) break;
-    if (frame.byteLength - HEADER_BYTES <= room) slice.push(frame);
+    if (frame.payload.length <= room) slice.push(frame);
     else {
       const [first, rest] = splitData(frame, room);
       slice.push(first);
       queue.unshift(rest);
     }
-    room -= frame.byteLength;
+    room -= HEADER_BYTES + frame.payload.length;
   }
   return slice;
 }
@@ -160,15 +158,9 @@ function takeSlice(queue: YamuxFrame[], bytesMax: number): YamuxFrame[] {
  * stay with the first part.
  */
 function splitData(frame: YamuxFrame, bytes: number): [YamuxFrame, YamuxFrame] {
-  const header = decodeHeader(frame);
-  const whole = new Uint8ArrayList(frame);
-  const end = HEADER_BYTES + bytes;
-  const restHeader = encodeHeader({ ...header, flags: 0, length: header.length - bytes });
+  const { stream, flags, payload } = frame;
   return [
-    new Uint8ArrayList(
-      encodeHeader({ ...header, length: bytes }),
-      whole.sublist(HEADER_BYTES, end),
-    ),
-    new Uint8ArrayList(restHeader, whole.sublist(end)),
+    dataFrame(stream, flags, payload.subarray(0, bytes)),
+    dataFrame(stream, 0, payload.subarray(bytes)),
   ];
 }

@@ -5,12 +5,14 @@
  */
 
 import type { Stream } from '@libp2p/interface';
-import { Uint8ArrayList } from 'uint8arraylist';
 import { SkeinError } from '../lib/errors.ts';
 import { atTurnEnd } from '../lib/event-loop/turn-end.ts';
-import { BUFFER_OVERHEAD_BYTES, FRAME_HEADER_BYTES, FrameDecoder } from './frame-decoder.ts';
+import { invariant } from '../lib/invariant.ts';
 import type { MeshLimits } from './limits.ts';
+import { MuxedStream } from './muxed-stream.ts';
+import { BUFFER_OVERHEAD_BYTES, type RecordSplitter } from './record-splitter.ts';
 import { StreamBase } from './stream-base.ts';
+import { createFrameDecoder, encodeFrames, FRAME_HEADER_BYTES } from './stream-frames.ts';
 import type { PeerId } from './types.ts';
 
 export type FramedStreamOptions = {
@@ -28,24 +30,20 @@ export type FramedStreamOptions = {
   readonly onSend?: () => void;
 };
 
-/** Frames up to this size are copied into one write; larger ones are passed by reference. */
-const COALESCED_FRAME_BYTES = 16 * 1024;
-
 /** Pending bytes that are sent at once, before the turn ends. */
 const BATCH_BYTES_MAX = 128 * 1024;
-
-/** The write half; while `batching`, a flush is scheduled for the end of the turn. */
-type WriteState = 'idle' | 'batching' | 'closed';
 
 export class FramedStream extends StreamBase {
   readonly peer: PeerId;
   readonly protocol: string;
-  readonly #stream: Stream;
+  readonly #stream: MuxedStream;
   readonly #options: FramedStreamOptions;
-  readonly #decoder: FrameDecoder;
+  readonly #decoder: RecordSplitter;
   readonly #closed = new AbortController();
 
-  #write: WriteState = 'idle';
+  #isWriteClosed = false;
+  /** True while `#endBatch` is due at the end of the turn. */
+  #isBatching = false;
   #outgoing: Uint8Array[] = [];
   #outgoingBytes = 0;
   /** Exists while a sender waits for room. */
@@ -58,11 +56,18 @@ export class FramedStream extends StreamBase {
 
   constructor(stream: Stream, options: FramedStreamOptions) {
     super();
+    invariant(stream instanceof MuxedStream, 'every stream comes from our muxer');
     this.peer = options.peer;
     this.protocol = options.protocol;
     this.#stream = stream;
     this.#options = options;
-    this.#decoder = new FrameDecoder(options.receiveBytesMax ?? options.frameBytesMax);
+    this.#decoder = createFrameDecoder(
+      options.receiveBytesMax ?? options.frameBytesMax,
+      (frame) => {
+        options.onFrame?.();
+        this.inbox.push(frame);
+      },
+    );
     stream.addEventListener('remoteCloseWrite', () => this.#onRemoteCloseWrite());
     stream.addEventListener('end', () => this.#endReading());
     stream.addEventListener('close', (event) => this.#onClose(event.error));
@@ -72,7 +77,10 @@ export class FramedStream extends StreamBase {
     };
     stream.addEventListener('drain', drained);
     stream.addEventListener('idle', drained);
-    stream.addEventListener('message', (event) => this.#onBytes(event.data));
+    stream.onBytes = (bytes) => this.#onBytes(bytes);
+    stream.addEventListener('message', ({ data }) => {
+      for (const bytes of data instanceof Uint8Array ? [data] : data) this.#onBytes(bytes);
+    });
     // Events that fired before this constructor ran show only in the stream's status. A reset or a
     // lost connection also closes the remote half, so a closed remote half counts as a clean end
     // only while the stream is alive.
@@ -98,28 +106,26 @@ export class FramedStream extends StreamBase {
   }
 
   write(frame: Uint8Array): boolean {
-    if (this.#write === 'closed') throw this.closedError();
+    if (this.#isWriteClosed) throw this.closedError();
     this.checkSize(frame, this.#options.frameBytesMax);
     this.#options.onSend?.();
     this.#outgoing.push(frame);
-    this.#outgoingBytes += frame.byteLength + FRAME_HEADER_BYTES;
+    this.#outgoingBytes += frame.length + FRAME_HEADER_BYTES;
     if (this.#outgoingBytes >= BATCH_BYTES_MAX) this.#flush();
-    else if (this.#write === 'idle') {
-      this.#write = 'batching';
-      // Responses to requests that arrived in one packet are sent in one packet.
-      atTurnEnd(() => this.#flush());
+    else if (!this.#isBatching) {
+      // Responses to requests that arrived in one packet are sent in one packet, together with the
+      // frames of the connection's other streams.
+      this.#isBatching = true;
+      this.#stream.merger.hold();
+      atTurnEnd(this.#endBatch);
     }
     const { sendBytesMax } = this.#options.limits;
     const unsent = this.unsentBytes;
-    if (unsent > sendBytesMax) {
-      const error = new SkeinError(
-        'stream-closed',
-        `${unsent} bytes wait on ${this.protocol} to ${this.peer}, limit ${sendBytesMax}`,
-      );
-      this.abort(error);
-      throw error;
-    }
-    return this.#hasRoom;
+    if (unsent <= sendBytesMax) return this.#hasRoom;
+    const text = `${unsent} bytes wait on ${this.protocol} to ${this.peer}, limit ${sendBytesMax}`;
+    const error = new SkeinError('stream-closed', text);
+    this.abort(error);
+    throw error;
   }
 
   drained(): Promise<void> {
@@ -130,9 +136,9 @@ export class FramedStream extends StreamBase {
   }
 
   async closeWrite(): Promise<void> {
-    if (this.#write === 'closed') return;
-    this.#write = 'closed';
-    this.#flush();
+    if (this.#isWriteClosed) return;
+    this.#isWriteClosed = true;
+    this.#endBatch();
     try {
       await this.#stream.close();
     } catch (cause) {
@@ -161,15 +167,21 @@ export class FramedStream extends StreamBase {
     return this.inbox.bytes + this.inbox.length * FRAME_HEADER_BYTES;
   }
 
+  readonly #endBatch = (): void => {
+    if (!this.#isBatching) return;
+    this.#isBatching = false;
+    this.#flush();
+    this.#stream.merger.release();
+  };
+
   #flush(): void {
-    if (this.#write === 'batching') this.#write = 'idle';
     const frames = this.#outgoing;
     if (frames.length === 0) return;
     this.#outgoing = [];
     this.#outgoingBytes = 0;
     if (this.#closed.signal.aborted) return;
     try {
-      this.#stream.send(assemble(frames));
+      encodeFrames(frames, this.#stream);
     } catch (cause) {
       this.abort(new SkeinError('stream-closed', `cannot write ${this.protocol}`, { cause }));
       return;
@@ -183,22 +195,16 @@ export class FramedStream extends StreamBase {
     this.#room = undefined;
   }
 
-  #onBytes(bytes: Uint8Array | Uint8ArrayList<ArrayBufferLike>): void {
+  #onBytes(bytes: Uint8Array): void {
     this.#options.onTraffic?.();
     if (this.inbox.end !== undefined) return;
     try {
-      const chunks = bytes instanceof Uint8Array ? [bytes] : bytes;
-      for (const chunk of chunks) this.#decoder.push(chunk, (frame) => this.#onFrame(frame));
+      this.#decoder.push(bytes);
     } catch (error) {
       this.abort(error instanceof Error ? error : new Error(String(error)));
       return;
     }
     this.#pauseIfHigh();
-  }
-
-  #onFrame(frame: Uint8Array): void {
-    this.#options.onFrame?.();
-    this.inbox.push(frame);
   }
 
   #pauseIfHigh(): void {
@@ -248,45 +254,9 @@ export class FramedStream extends StreamBase {
     } else if (this.#stream.readBufferLength === 0) {
       this.#endReading();
     }
-    this.#write = 'closed';
+    this.#isWriteClosed = true;
     this.#room?.reject(this.closedError());
     this.#room = undefined;
     if (!this.#closed.signal.aborted) this.#closed.abort(this.closedError());
   }
-}
-
-/**
- * Encodes frames with their length prefixes: small ones copied together, large ones by reference.
- */
-function assemble(frames: readonly Uint8Array[]): Uint8Array | Uint8ArrayList<ArrayBufferLike> {
-  const parts: Uint8Array[] = [];
-  let index = 0;
-  while (index < frames.length) {
-    let end = index;
-    let bytes = 0;
-    while (end < frames.length) {
-      const length = frames[end]?.byteLength ?? 0;
-      bytes += FRAME_HEADER_BYTES;
-      end++;
-      if (length > COALESCED_FRAME_BYTES) break;
-      bytes += length;
-    }
-    const block = Buffer.allocUnsafe(bytes);
-    let offset = 0;
-    let large: Uint8Array | undefined;
-    for (; index < end; index++) {
-      const frame = frames[index];
-      if (frame === undefined) continue;
-      offset = block.writeUInt32BE(frame.byteLength, offset);
-      if (frame.byteLength > COALESCED_FRAME_BYTES) large = frame;
-      else {
-        block.set(frame, offset);
-        offset += frame.byteLength;
-      }
-    }
-    parts.push(block);
-    if (large !== undefined) parts.push(large);
-  }
-  const only = parts[0];
-  return parts.length === 1 && only !== undefined ? only : new Uint8ArrayList(...parts);
 }

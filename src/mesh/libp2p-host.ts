@@ -9,14 +9,16 @@ import type { ConnectionEncrypter, Libp2p, MessageStream } from '@libp2p/interfa
 import { tcp } from '@libp2p/tcp';
 import { createLibp2p } from 'libp2p';
 import type { Clock } from '../lib/clock.ts';
+import { invariant } from '../lib/invariant.ts';
 import type { Logger } from '../lib/logger.ts';
 import type { Admission } from './admission.ts';
 import type { Components, Gossip } from './gossip.ts';
 import type { Identity } from './identity.ts';
-import { adaptLogger, decorate } from './libp2p-adapters.ts';
+import { adaptLogger } from './libp2p-adapters.ts';
 import type { MeshLimits } from './limits.ts';
-import { Muxer } from './muxer.ts';
+import { Muxer, YAMUX_PROTOCOL } from './muxer.ts';
 import { NOISE_CRYPTO } from './noise-ciphers.ts';
+import { NoiseStream } from './noise-stream.ts';
 
 /**
  * The `parts` service exposes the components that libp2p passes to every service. circuit/ needs
@@ -39,7 +41,10 @@ export type HostOptions = {
 /** Creates and starts the libp2p node. Throws if it cannot listen. */
 export function createHost(options: HostOptions): Promise<Host> {
   const { limits, identity, admission, dialFrom } = options;
-  const createStreamMuxer = (encrypted: MessageStream) => new Muxer(encrypted, options.clock).yamux;
+  const createStreamMuxer = (encrypted: MessageStream) => {
+    invariant(encrypted instanceof NoiseStream, 'every connection is secured by Noise');
+    return new Muxer(encrypted, options.clock);
+  };
   return createLibp2p({
     privateKey: identity.privateKey,
     addresses: { listen: [...options.listen], announce: [...options.announce] },
@@ -55,7 +60,7 @@ export function createHost(options: HostOptions): Promise<Host> {
       }),
     ],
     connectionEncrypters: [createEncrypter],
-    streamMuxers: [() => ({ protocol: '/yamux/1.0.0', createStreamMuxer })],
+    streamMuxers: [() => ({ protocol: YAMUX_PROTOCOL, createStreamMuxer })],
     connectionGater: admission.gater(),
     connectionManager: {
       maxConnections: limits.connectionsMax,
@@ -81,17 +86,17 @@ export function createHost(options: HostOptions): Promise<Host> {
   });
 }
 
-/**
- * Returns Noise, with each message joined into one buffer. Noise writes a message's length and
- * ciphertext as separate pieces, and TCP would send a packet for each piece.
- */
 function createEncrypter(components: NoiseComponents): ConnectionEncrypter {
   const encrypter = noise({ crypto: NOISE_CRYPTO })(components);
-  const joining = (tcp: MessageStream) =>
-    decorate(tcp, { send: (pieces) => tcp.send(pieces.subarray()) });
   return {
     protocol: encrypter.protocol,
-    secureInbound: (tcp, options) => encrypter.secureInbound(joining(tcp), options),
-    secureOutbound: (tcp, options) => encrypter.secureOutbound(joining(tcp), options),
+    secureInbound: (carrier, options) =>
+      NoiseStream.secure(carrier, 'responder', (stream) =>
+        encrypter.secureInbound(stream, options),
+      ),
+    secureOutbound: (carrier, options) =>
+      NoiseStream.secure(carrier, 'initiator', (stream) =>
+        encrypter.secureOutbound(stream, options),
+      ),
   };
 }

@@ -5,10 +5,14 @@
 
 import { Socket } from 'node:net';
 import type { Connection, MessageStream, Startable } from '@libp2p/interface';
-import type { Uint8ArrayList } from 'uint8arraylist';
 import { invariant } from '../lib/invariant.ts';
 
-const NOISE_MESSAGE_BYTES_MAX = 65_535;
+/** The two directions of a connection after Noise's handshake. Each call uses up a nonce. */
+export type NoiseCiphers = {
+  encrypt(text: Uint8Array): Uint8Array;
+  /** May write the text into `target`. Throws if the authentication fails. */
+  decrypt(ciphertext: Uint8Array, target: Uint8Array): Uint8Array;
+};
 
 /** Returns the TCP socket of a connection; undefined for a relayed one. */
 export function socketOf(connection: Connection): Socket | undefined {
@@ -19,24 +23,26 @@ export function socketOf(connection: Connection): Socket | undefined {
 }
 
 /**
- * Keeps Noise from throwing an exception, with a costly stack trace, once per packet. Its length
- * decoder throws when fewer than two bytes are buffered. The replacement returns the largest
- * message length instead, which also makes Noise wait for more input.
+ * If `carrier` is libp2p's TCP connection and has no buffered bytes, passes the socket's packets to
+ * `onPacket` instead of `carrier`, and returns the socket. `carrier` still reports drain and close.
  */
-export function spareExceptions(encrypted: MessageStream): void {
-  const { decoder } = encrypted as { decoder?: { lengthDecoder?: unknown } };
-  invariant(typeof decoder?.lengthDecoder === 'function', 'Noise has decoder.lengthDecoder');
-  decoder.lengthDecoder = (received: Uint8ArrayList<ArrayBufferLike>) =>
-    received.byteLength < 2 ? NOISE_MESSAGE_BYTES_MAX : received.get(0) * 256 + received.get(1);
+export function maybeTakeSocket(
+  carrier: MessageStream,
+  onPacket: (packet: Uint8Array) => void,
+): Socket | undefined {
+  const { socket } = carrier as { socket?: unknown };
+  if (!(socket instanceof Socket)) return undefined;
+  if (carrier.readBufferLength > 0 || carrier.writeBufferLength > 0) return undefined;
+  invariant(socket.listenerCount('data') === 1, "libp2p's TCP connection has one data listener");
+  return socket.removeAllListeners('data').on('data', onPacket);
 }
 
-/**
- * Supplies yamux with a round trip time measured outside it. Yamux needs that time to widen the
- * windows of its streams.
- */
-export function supplyRoundTrip(yamux: { getRTT(): number }, roundTripMs: () => number): void {
-  invariant(yamux.getRTT() === -1, "yamux's getRTT returns -1 before the first ping");
-  yamux.getRTT = roundTripMs;
+/** Returns the ciphers of the stream that Noise's handshake resolves with. */
+export function ciphersOf(encrypted: MessageStream): NoiseCiphers {
+  const { handshake } = encrypted as { handshake?: Partial<NoiseCiphers> };
+  const { encrypt, decrypt } = handshake ?? {};
+  invariant(!!encrypt && !!decrypt, 'Noise has handshake.encrypt and handshake.decrypt');
+  return { encrypt, decrypt };
 }
 
 /**

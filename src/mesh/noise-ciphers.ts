@@ -8,9 +8,13 @@ import type { ICryptoInterface } from '@chainsafe/libp2p-noise';
 import { asCrypto, defaultCrypto } from '@chainsafe/libp2p-noise/crypto';
 
 const ALGORITHM = 'chacha20-poly1305';
-const TAG_BYTES = 16;
-/** Below this size noise's own implementation in WebAssembly is faster. */
-const SHORT_BYTES = 600;
+/** The size of the tag that authenticates a message. */
+export const TAG_BYTES = 16;
+/**
+ * Below this size Noise's own implementation in WebAssembly costs less. In a tight loop Node.js's
+ * cipher wins from 600 bytes on, but its setup takes three times as long between system calls.
+ */
+const SHORT_BYTES = 2048;
 
 /** The value of Noise's option `crypto`. */
 export const NOISE_CRYPTO: ICryptoInterface = {
@@ -44,7 +48,7 @@ function encryptNatively(
   key: Uint8Array,
 ): Uint8Array {
   const cipher = createCipheriv(ALGORITHM, keyOf(key), nonce, { authTagLength: TAG_BYTES });
-  cipher.setAAD(data, { plaintextLength: text.byteLength });
+  if (data.byteLength > 0) cipher.setAAD(data, { plaintextLength: text.byteLength });
   const parts = [cipher.update(text), cipher.final()];
   return Buffer.concat([...parts, cipher.getAuthTag()]);
 }
@@ -58,7 +62,7 @@ function decryptNatively(
 ): Uint8Array {
   const end = ciphertext.byteLength - TAG_BYTES;
   const decipher = createDecipheriv(ALGORITHM, keyOf(key), nonce, { authTagLength: TAG_BYTES });
-  decipher.setAAD(data, { plaintextLength: end });
+  if (data.byteLength > 0) decipher.setAAD(data, { plaintextLength: end });
   decipher.setAuthTag(ciphertext.subarray(end));
   const text = decipher.update(ciphertext.subarray(0, end));
   const rest = decipher.final();

@@ -1,17 +1,16 @@
 import t from 'tap';
-import { Uint8ArrayList } from 'uint8arraylist';
 import { FrameScheduler } from '../../src/mesh/frame-scheduler.ts';
 import {
-  decodeHeader,
-  encodeHeader,
+  dataFrame,
+  FLAG,
   FRAME_TYPE,
+  HEADER_BYTES,
+  windowUpdate,
   type YamuxFrame,
-  type YamuxHeader,
 } from '../../src/mesh/yamux-frames.ts';
 import { VirtualClock } from '../support/virtual-clock.ts';
 
 const KIB = 1024;
-const FIN = 4;
 const SMALL = 1;
 const BULK = 3;
 
@@ -20,23 +19,20 @@ type Path = { bytesPerMs: number; rttMs: number };
 /** A scheduler on a link with an endless queue, whose far end answers pings. */
 function simulate(path: Path) {
   const clock = new VirtualClock();
-  const arrived: (YamuxHeader & { readonly atMs: number })[] = [];
+  const arrived: (YamuxFrame & { readonly atMs: number })[] = [];
   let freeAtMs = 0;
   const send = (frame: YamuxFrame) => {
-    const header = decodeHeader(frame);
     const nowMs = clock.monotonicMs();
-    freeAtMs = Math.max(freeAtMs, nowMs) + frame.byteLength / path.bytesPerMs;
-    arrived.push({ ...header, atMs: freeAtMs + path.rttMs / 2 });
-    if (header.type !== FRAME_TYPE.ping) return;
-    clock.after(freeAtMs + path.rttMs - nowMs, () => scheduler.answered(header.length));
+    freeAtMs = Math.max(freeAtMs, nowMs) + (HEADER_BYTES + frame.payload.length) / path.bytesPerMs;
+    arrived.push({ ...frame, atMs: freeAtMs + path.rttMs / 2 });
+    if (frame.type !== FRAME_TYPE.ping) return;
+    clock.after(freeAtMs + path.rttMs - nowMs, () => scheduler.answered(frame.length));
   };
   const scheduler = new FrameScheduler({ send, flush() {} }, clock);
   const block = new Uint8Array(256 * KIB);
   const write = (stream: number, bytes: number) => {
     for (let left = bytes; left > 0; left -= block.length) {
-      const payload = block.subarray(0, left);
-      const header = { type: FRAME_TYPE.data, flags: 0, stream, length: payload.length };
-      scheduler.send(new Uint8ArrayList(encodeHeader(header), payload));
+      scheduler.send(dataFrame(stream, 0, block.subarray(0, left)));
     }
   };
   /** Sends a small message every 100 ms. Returns their longest wait, and the link's used share. */
@@ -108,8 +104,8 @@ t.test(
     const { clock, scheduler, arrived, write } = simulate({ bytesPerMs: 125, rttMs: 50 });
     const update = { type: FRAME_TYPE.windowUpdate, stream: BULK };
     write(BULK, 100_000);
-    scheduler.send(encodeHeader({ ...update, flags: FIN, length: 0 }));
-    scheduler.send(encodeHeader({ ...update, flags: 0, length: 7 }));
+    scheduler.send(windowUpdate(BULK, FLAG.fin, 0));
+    scheduler.send(windowUpdate(BULK, 0, 7));
     t.match(arrived.at(-1), { ...update, length: 7 });
     clock.advance(5000);
     const frames = arrived.filter(({ stream }) => stream === BULK);
@@ -118,7 +114,7 @@ t.test(
       data.reduce((sum, { length }) => sum + length, 0),
       100_000,
     );
-    t.equal(frames.at(-1)?.flags, FIN);
+    t.equal(frames.at(-1)?.flags, FLAG.fin);
   },
 );
 

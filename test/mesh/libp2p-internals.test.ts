@@ -1,17 +1,17 @@
 /** Each test shows on the real library that its workaround is needed, and that it works. */
 
 import { gossipsub } from '@libp2p/gossipsub';
-import type { Startable } from '@libp2p/interface';
+import type { MessageStream, Startable } from '@libp2p/interface';
 import t from 'tap';
 import { decorate } from '../../src/mesh/libp2p-adapters.ts';
-import { socketOf, spareExceptions, withCleanStop } from '../../src/mesh/libp2p-internals.ts';
-import { Muxer } from '../../src/mesh/muxer.ts';
-import { FRAME_TYPE } from '../../src/mesh/yamux-frames.ts';
+import {
+  ciphersOf,
+  maybeTakeSocket,
+  socketOf,
+  withCleanStop,
+} from '../../src/mesh/libp2p-internals.ts';
 import { until } from '../support/until.ts';
-import { VirtualClock } from '../support/virtual-clock.ts';
 import { encryptedPair, startHost } from './plain-libp2p.ts';
-
-const KIB = 1024;
 
 t.test('libp2p internals: a TCP connection has its socket', async (t) => {
   const [a, b] = [await startHost(t), await startHost(t)];
@@ -21,56 +21,50 @@ t.test('libp2p internals: a TCP connection has its socket', async (t) => {
   t.equal(socket?.localAddress, '127.0.0.1');
 });
 
-t.test('libp2p internals: Noise makes an exception per packet, unless it is spared', async (t) => {
-  const [near, far] = await encryptedPair(t);
-  let received = 0;
-  far.addEventListener('message', () => received++);
-  let exceptions = 0;
-  const original = RangeError;
-  const create = () => {
-    exceptions++;
-    return new original();
-  };
-  globalThis.RangeError = new Proxy(original, { apply: create, construct: create });
-  t.teardown(() => void Object.assign(globalThis, { RangeError: original }));
-  const exceptionsOfPacket = async () => {
-    [received, exceptions] = [0, 0];
-    near.send(new Uint8Array(300));
-    await until(() => received === 1);
-    return exceptions;
-  };
-  t.ok((await exceptionsOfPacket()) > 0);
-  spareExceptions(far);
-  t.equal(await exceptionsOfPacket(), 0);
-});
+t.test(
+  'libp2p internals: Noise makes an exception per packet, unless only its ciphers are used',
+  async (t) => {
+    const { ours, theirs } = await encryptedPair(t);
+    let received = 0;
+    for (const end of [ours, theirs]) end.addEventListener('message', () => received++);
+    let exceptions = 0;
+    const original = RangeError;
+    const create = () => {
+      exceptions++;
+      return new original();
+    };
+    globalThis.RangeError = new Proxy(original, { apply: create, construct: create });
+    t.teardown(() => void Object.assign(globalThis, { RangeError: original }));
+    const exceptionsOfPacket = async (sender: MessageStream) => {
+      [received, exceptions] = [0, 0];
+      sender.send(new Uint8Array(300));
+      await until(() => received === 1);
+      return exceptions;
+    };
+    t.ok((await exceptionsOfPacket(ours)) > 0);
+    t.equal(await exceptionsOfPacket(theirs), 0);
+    t.equal(ciphersOf(theirs).encrypt(new Uint8Array(3)).length, 3 + 16);
+  },
+);
 
-t.test("libp2p internals: yamux widens a window by the scheduler's round trip", async (t) => {
-  const [near, far] = await encryptedPair(t);
-  const clock = new VirtualClock();
-  let widestUpdate = 0;
-  const sender = new Muxer(near, clock, {
-    accepts({ type, length }) {
-      if (type === FRAME_TYPE.windowUpdate) widestUpdate = Math.max(widestUpdate, length);
-      // The receiver's ping takes a minute, so its window is too narrow however slowly this runs.
-      if (type === FRAME_TYPE.ping) clock.advance(60_000);
-      return true;
-    },
-  });
-  const receiver = new Muxer(far, clock);
-  let receivedBytes = 0;
-  receiver.yamux.addEventListener('stream', ({ detail }) =>
-    detail.addEventListener('message', ({ data }) => {
-      receivedBytes += data.byteLength;
-    }),
+t.test('libp2p internals: the packets of a socket that is taken make no events', async (t) => {
+  const [a, b] = [await startHost(t), await startHost(t)];
+  const connection = await a.dial(b.getMultiaddrs());
+  const { maConn } = connection as unknown as { maConn: MessageStream };
+  let [events, packets] = [0, 0];
+  maConn.addEventListener('message', () => events++);
+  t.equal(
+    maybeTakeSocket(maConn, () => packets++),
+    socketOf(connection),
   );
-  const stream = await sender.yamux.createStream();
-  stream.send(new Uint8Array(70 * KIB));
-  await until(() => receivedBytes === 70 * KIB && widestUpdate > 0);
-  t.ok(widestUpdate <= 70 * KIB, 'without a round trip, only what was used is granted again');
-  receiver.yamux.streams[0]?.send(new Uint8Array(9 * KIB));
-  await until(() => receiver.yamux.getRTT() >= 60_000);
-  stream.send(new Uint8Array(1));
-  await t.resolves(until(() => widestUpdate >= 256 * KIB));
+  await until(() => b.getConnections().length === 1);
+  b.getConnections()[0]
+    ?.newStream('/test/1')
+    .catch(() => {});
+  await until(() => packets > 0);
+  t.equal(events, 0);
+  b.getConnections()[0]?.abort(new Error('enough'));
+  await t.resolves(until(() => connection.status !== 'open'));
 });
 
 t.test('libp2p internals: gossipsub leaves a timer, unless it is stopped cleanly', async (t) => {

@@ -1,11 +1,7 @@
 import { Socket } from 'node:net';
 import t, { type Test } from 'tap';
-import { Muxer } from '../../src/mesh/muxer.ts';
 import type { MeshStream } from '../../src/mesh/types.ts';
-import { encodeHeader, FLAG_SYN, FRAME_TYPE } from '../../src/mesh/yamux-frames.ts';
 import { until } from '../support/until.ts';
-import { VirtualClock } from '../support/virtual-clock.ts';
-import { encryptedPair } from './plain-libp2p.ts';
 import { portOf, startNode, startRelay } from './support.ts';
 
 /** A stream between two nodes through a relay, and the frames that have arrived at its far end. */
@@ -50,28 +46,6 @@ t.test('muxer: frames keep their order, wherever packets cut the messages', asyn
   t.ok(Buffer.concat(arrived).equals(Buffer.concat(sent)));
 });
 
-t.test('muxer: frames arrive whole, wherever the messages of Noise cut them', async (t) => {
-  const data = (text: string) => [
-    encodeHeader({ type: FRAME_TYPE.data, flags: FLAG_SYN, stream: 1, length: text.length }),
-    Buffer.from(text),
-  ];
-  const pingAnswer = encodeHeader({ type: FRAME_TYPE.ping, flags: 2, stream: 0, length: 7 });
-  const input = Buffer.concat([...data('first'), pingAnswer, ...data(''), ...data(' and second')]);
-  for (const step of [1, 5, 12, 13, 30, input.length]) {
-    const [near, far] = await encryptedPair(t);
-    const muxer = new Muxer(far, new VirtualClock());
-    let text = '';
-    muxer.yamux.addEventListener('stream', ({ detail }) =>
-      detail.addEventListener('message', ({ data }) => {
-        text += Buffer.from(data.subarray());
-      }),
-    );
-    for (let at = 0; at < input.length; at += step) near.send(input.subarray(at, at + step));
-    await until(() => text === 'first and second');
-    t.strictSame([muxer.yamux.status, muxer.heldBytes], ['open', 0], `${step} bytes each`);
-  }
-});
-
 t.test('muxer: the frames of one turn are one write to the socket', async (t) => {
   const { near, arrived } = await connect(t);
   const writes = t.capture(Socket.prototype, 'write', Socket.prototype.write);
@@ -79,6 +53,28 @@ t.test('muxer: the frames of one turn are one write to the socket', async (t) =>
   await until(() => arrived.length === 3);
   const first = Buffer.from(writes().find(({ args }) => args[0].length > 3000)?.args[0] ?? '');
   t.equal(first.readUInt16BE(), first.length - 2, 'the length comes with the text');
+});
+
+t.test('muxer: a small frame costs no event and no microtask, and gets no answer', async (t) => {
+  const { near, far } = await connect(t);
+  let arrived = Promise.withResolvers<void>();
+  near.receive(() => arrived.resolve()).catch(() => {});
+  const events = t.capture(
+    EventTarget.prototype,
+    'dispatchEvent',
+    EventTarget.prototype.dispatchEvent,
+  );
+  const microtasks = t.capture(globalThis, 'queueMicrotask', queueMicrotask);
+  const writes = t.capture(Socket.prototype, 'write', Socket.prototype.write);
+  const frames = 400;
+  for (let n = 0; n < frames; n++) {
+    arrived = Promise.withResolvers();
+    far.write(Buffer.alloc(30));
+    await arrived.promise;
+  }
+  // The margin is for pings, and for the link's own streams, which may still be opening.
+  t.ok(events().length + microtasks().length < frames / 2);
+  t.ok(writes().length < 2.5 * frames, 'one write by the sender, and one by the relay');
 });
 
 t.test('muxer: a modified message ends the connection, and is not delivered', async (t) => {

@@ -9,7 +9,7 @@ const ciphers = (crypto: typeof pureJsCrypto) => ({
   decrypt: crypto.chaCha20Poly1305Decrypt,
 });
 
-const SIZES = [0, 1, 583, 584, 599, 600, 1199, 1200, 5000, 65_000];
+const SIZES = [0, 1, 1199, 1200, 2031, 2032, 2047, 2048, 5000, 65_000];
 
 t.test(
   'noise: ciphers with cached keys are compatible with those of noise, in pieces too',
@@ -38,12 +38,15 @@ t.test(
 t.test('noise: a modified or truncated packet is not decrypted', async (t) => {
   const { encrypt, decrypt } = ciphers(NOISE_CRYPTO);
   const [key, nonce, data] = [new Uint8Array(32).fill(1), new Uint8Array(12), new Uint8Array(0)];
-  for (const at of [0, 700, 1009]) {
-    const ciphertext = Uint8Array.from(encrypt(new Uint8Array(1000), nonce, data, key).subarray());
-    ciphertext[at] = (ciphertext[at] ?? 0) ^ 1;
-    t.throws(() => decrypt(ciphertext, nonce, data, key), `byte ${at}`);
+  for (const size of [1000, 3000]) {
+    const whole = () => Uint8Array.from(encrypt(new Uint8Array(size), nonce, data, key).subarray());
+    t.equal(decrypt(whole(), nonce, data, key).byteLength, size);
+    for (const at of [0, 700, size + 9]) {
+      const ciphertext = whole();
+      ciphertext[at] = (ciphertext[at] ?? 0) ^ 1;
+      t.throws(() => decrypt(ciphertext, nonce, data, key), `byte ${at} of ${size}`);
+    }
+    t.throws(() => decrypt(whole(), nonce, data, new Uint8Array(32).fill(2)), 'another key');
+    t.throws(() => decrypt(whole().slice(0, -100), nonce, data, key), 'cut');
   }
-  const whole = encrypt(new Uint8Array(1000), nonce, data, key).subarray();
-  t.throws(() => decrypt(whole, nonce, data, new Uint8Array(32).fill(2)), 'another key');
-  t.throws(() => decrypt(whole.slice(0, 900), nonce, data, key), 'cut');
 });

@@ -36,9 +36,14 @@ let seed = 1;
 /** True: use the nodes through a relay between threads, see relayed.slow.test.ts. */
 export const relay = { on: false };
 
+/** The makers of the next nodes, in turns; see last-release.slow.test.ts. */
+export const makers = [createMesh];
+
 /** A mesh node on a free loopback port; stops when the test ends. */
 export async function startNode(t: Teardown, options: NodeOptions = {}): Promise<MeshNode> {
-  const mesh = await createMesh(
+  const create = makers.shift() ?? createMesh;
+  makers.push(create);
+  const mesh = await create(
     {
       logger: silentLogger,
       clock: options.clock ?? pacedClock,

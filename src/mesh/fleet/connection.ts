@@ -108,9 +108,9 @@ export class Connection implements FleetConnection {
       streamsMax: limits.streamsMax,
       windowBytesMax: limits.windowBytesMax,
       copiesInput: true,
-      accepts: (header) => {
+      accepts: (frame) => {
         this.#throttle?.count('frame');
-        this.#memory.count(header);
+        this.#memory.count(frame);
         return this.#phase.kind !== 'ended';
       },
     });
@@ -172,9 +172,9 @@ export class Connection implements FleetConnection {
    * close the connection without reading further.
    */
   async #tellReason(reason: string): Promise<void> {
-    const stream = await this.#muxer.yamux.createStream();
+    const stream = await this.#muxer.createStream();
     stream.send(Buffer.from(CLOSE_HEADER + reason).subarray(0, HEADER_BYTES_MAX));
-    this.#muxer.yamux.abort(new Error(reason));
+    this.#muxer.abort(new Error(reason));
     this.#muxer.scheduler.sendAll();
     await this.#wire.encrypted.close();
   }
@@ -182,7 +182,7 @@ export class Connection implements FleetConnection {
   #drop(end: ConnectionEnd): void {
     if (!this.#maybeEnd(end)) return;
     const error = new Error(end.reason);
-    this.#muxer.yamux.abort(error);
+    this.#muxer.abort(error);
     this.#wire.tcp.abort(error);
   }
 
@@ -216,20 +216,20 @@ export class Connection implements FleetConnection {
 
   #listen(): void {
     const { carrier, tcp } = this.#wire;
-    const { yamux } = this.#muxer;
+    const muxer = this.#muxer;
     const lose = (reason = 'the connection broke') => this.#drop({ by: 'network', reason });
-    yamux.addEventListener('stream', ({ detail }) => this.#onStream(detail));
+    muxer.addEventListener('stream', ({ detail }) => this.#onStream(detail));
     // Any bytes on the carrier are a sign of life. On a slow link one encrypted message may take
     // longer to arrive than a probe may wait.
     carrier.prependListener('data', () => this.#watch.heard());
-    carrier.on('data', () => (yamux.status === 'open' ? this.#checkMemory() : lose()));
+    carrier.on('data', () => (muxer.status === 'open' ? this.#checkMemory() : lose()));
     tcp.addEventListener('close', ({ error }) => lose(error?.message));
     if (tcp.status !== 'open') lose();
   }
 
   #checkMemory(): void {
     this.#memory.maybeShed();
-    // Memory held below the streams, such as an incomplete yamux frame that announces 4 GiB, can be
+    // Memory held below the streams, such as answers to pings that the peer does not read, can be
     // freed only by closing the connection.
     const heldBytes = this.#muxer.heldBytes + this.#wire.tcp.writeBufferLength;
     if (heldBytes > this.#components.limits.wireHeldBytesMax)
@@ -246,7 +246,7 @@ export class Connection implements FleetConnection {
   async #open(protocol: string, frameLimits: FrameLimits): Promise<FramedStream> {
     this.#throwIfEnded();
     try {
-      const stream = await this.#muxer.yamux.createStream();
+      const stream = await this.#muxer.createStream();
       stream.send(Buffer.from(protocol));
       this.#watch.sent();
       return this.#frame(stream, protocol, frameLimits);

@@ -11,6 +11,7 @@ import type { Logger } from '../../lib/logger.ts';
 import type { Identity } from '../identity.ts';
 import { adaptLogger } from '../libp2p-adapters.ts';
 import { NOISE_CRYPTO } from '../noise-ciphers.ts';
+import { NoiseStream } from '../noise-stream.ts';
 import type { Turnstile } from './turnstile.ts';
 
 type Carried = {
@@ -23,7 +24,7 @@ type Carried = {
 /** The layers of an authenticated connection, from the lowest. */
 export type Wire = Carried & {
   readonly tcp: MessageStream;
-  readonly encrypted: MessageStream;
+  readonly encrypted: NoiseStream;
   readonly peerId: string;
 };
 
@@ -55,13 +56,17 @@ export function createHandshaker(
       const tcp = new SocketStream(carrier, turnstile, { log: streamLog, direction: 'outbound' });
       const expected = peerId === undefined ? {} : { remotePeer: peerIdFromString(peerId) };
       const options = { ...ONLY_YAMUX, ...expected };
-      const { connection, remotePeer } = await encrypter.secureOutbound(tcp, options);
+      const { connection, remotePeer } = await NoiseStream.secure(tcp, 'initiator', (stream) =>
+        encrypter.secureOutbound(stream, options),
+      );
       return { socket, carrier, tcp, encrypted: connection, peerId: remotePeer.toString() };
     },
     async respond({ socket, carrier }, received) {
       const tcp = new SocketStream(carrier, turnstile, { log: streamLog, direction: 'inbound' });
       tcp.onData(received);
-      const { connection, remotePeer } = await encrypter.secureInbound(tcp, ONLY_YAMUX);
+      const { connection, remotePeer } = await NoiseStream.secure(tcp, 'responder', (stream) =>
+        encrypter.secureInbound(stream, ONLY_YAMUX),
+      );
       return { socket, carrier, tcp, encrypted: connection, peerId: remotePeer.toString() };
     },
   };

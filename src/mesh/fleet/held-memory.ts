@@ -5,9 +5,9 @@
 
 import type { Stream } from '@libp2p/interface';
 import { SkeinError } from '../../lib/errors.ts';
-import { BUFFER_OVERHEAD_BYTES } from '../frame-decoder.ts';
 import type { FramedStream } from '../framed-stream.ts';
-import { FRAME_TYPE, type YamuxHeader } from '../yamux-frames.ts';
+import { BUFFER_OVERHEAD_BYTES } from '../record-splitter.ts';
+import { FRAME_TYPE, type YamuxFrame } from '../yamux-frames.ts';
 
 /**
  * `buffers` counts the frames in libp2p's read buffer, because libp2p reports only that buffer's
@@ -32,8 +32,8 @@ export class HeldMemory {
     stream.addEventListener('close', () => this.#streams.delete(stream.id));
   }
 
-  /** Counts a frame before yamux gets it. */
-  count({ type, stream, length }: YamuxHeader): void {
+  /** Counts a frame before its stream gets it. */
+  count({ type, stream, length }: YamuxFrame): void {
     const held = this.#streams.get(String(stream));
     if (held === undefined || type !== FRAME_TYPE.data || length === 0) return;
     held.buffers = held.stream.readBufferLength > 0 ? held.buffers + 1 : 1;

@@ -9,7 +9,7 @@ import type { Socket } from 'node:net';
 import type { Clock, Timer } from '../../lib/clock.ts';
 import { familyOf, parseRange, unmappedIp } from '../../lib/ip.ts';
 import { Pacer } from '../../lib/pacer.ts';
-import { BUFFER_OVERHEAD_BYTES } from '../frame-decoder.ts';
+import { BUFFER_OVERHEAD_BYTES } from '../record-splitter.ts';
 import type { FleetLimits } from './limits.ts';
 import { Turnstile } from './turnstile.ts';
 

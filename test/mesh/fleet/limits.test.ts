@@ -7,21 +7,19 @@ import { FLEET_LIMITS } from '../../../src/mesh/fleet/limits.ts';
 import { ReadThrottle } from '../../../src/mesh/fleet/read-throttle.ts';
 import { Turnstile } from '../../../src/mesh/fleet/turnstile.ts';
 import { createIdentity } from '../../../src/mesh/identity.ts';
-import { encodeHeader, FLAG_SYN, FRAME_TYPE } from '../../../src/mesh/yamux-frames.ts';
+import { dataFrame, FLAG, joinFrames, windowUpdate } from '../../../src/mesh/yamux-frames.ts';
 import { until } from '../../support/until.ts';
 import { VirtualClock } from '../../support/virtual-clock.ts';
 import { openSocket, startHub, WAIT } from './support.ts';
 
 const MIB = 1024 * 1024;
-const FLAG_RST = 8;
 const HUB_RECEIVED = 'bytes_total{role="hub",direction="received"}';
 /** The first message of Noise: a length and a public key. */
 const GREETING = Buffer.concat([Buffer.of(0, 32), Buffer.alloc(32, 9)]);
 
-const windowUpdate = (stream: number, flags: number, length = 0) =>
-  encodeHeader({ type: FRAME_TYPE.windowUpdate, flags, stream, length });
-const dataHeader = (length: number) =>
-  encodeHeader({ type: FRAME_TYPE.data, flags: 0, stream: 1, length });
+const update = (stream: number, flags: number, length = 0) =>
+  joinFrames([windowUpdate(stream, flags, length)]);
+const dataHeader = (length: number) => joinFrames([{ ...dataFrame(1, 0, Buffer.of()), length }]);
 
 /** An admitted site without yamux, which sends frames as they are and answers nothing. */
 async function startRawSite(t: Test) {
@@ -113,13 +111,13 @@ t.test('fleet limits: the fullest unread stream is reset, and the others live', 
 
 t.test('fleet limits: an endless frame ends the connection', async (t) => {
   const { send, ended } = await startRawSite(t);
-  send(dataHeader(2 ** 31), Buffer.alloc(2 * MIB));
-  t.match(await ended, { reason: 'too much data waits' });
+  send(dataHeader(2 ** 31));
+  t.match(await ended, { reason: /exceeds every window/ });
 });
 
-t.test('fleet limits: single bytes of an endless frame count with their buffers', async (t) => {
+t.test('fleet limits: single bytes of a long frame count with their buffers', async (t) => {
   const { send, ended } = await startRawSite(t);
-  send(dataHeader(2 ** 31));
+  send(dataHeader(FLEET_LIMITS.windowBytesMax));
   for (let n = 0; n < 6000; n++) send(Buffer.of(0));
   t.match(await ended, { reason: 'too much data waits' });
 });
@@ -132,7 +130,7 @@ t.test('fleet limits: single bytes on a paused stream count with their buffers',
   });
   const pausing = Buffer.alloc(4 + 100_000);
   pausing.writeUInt32BE(100_000);
-  send(windowUpdate(1, FLAG_SYN), dataHeader(7), Buffer.from('/unread'));
+  send(update(1, FLAG.syn), dataHeader(7), Buffer.from('/unread'));
   send(dataHeader(pausing.length), pausing);
   send(...Array.from({ length: 6000 }, () => [dataHeader(1), Buffer.of(0)]).flat());
   await t.resolves(until(() => unread?.closed.aborted === true));
@@ -143,7 +141,7 @@ t.test('fleet limits: a huge window does not draw a download into memory', async
   hub.streams.set('/blob', async (stream) => {
     for (let n = 0; n < 100; n++) await stream.send(Buffer.alloc(MIB / 16));
   });
-  send(windowUpdate(1, FLAG_SYN, 2 ** 31), dataHeader(5), Buffer.from('/blob'));
+  send(update(1, FLAG.syn, 2 ** 31), dataHeader(5), Buffer.from('/blob'));
   t.match(await ended, { reason: 'too much data waits' });
 });
 
@@ -151,7 +149,7 @@ t.test(
   'fleet limits: a packet of streams that are reset at once ends the connection',
   async (t) => {
     const { send, ended } = await startRawSite(t);
-    send(...Array.from({ length: 2500 }, (_, n) => windowUpdate(2 * n + 1, FLAG_SYN | FLAG_RST)));
+    send(...Array.from({ length: 2500 }, (_, n) => update(2 * n + 1, FLAG.syn | FLAG.rst)));
     t.match(await ended, { reason: /too many streams/ });
   },
 );
