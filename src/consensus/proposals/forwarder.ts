@@ -83,10 +83,12 @@ export class Forwarder {
   }
 
   #write(way: Way & { kind: 'stream' }, group: readonly Attempt[], deadlineMs: number): void {
+    const firstNumber = way.nextNumber;
     for (const attempt of group) this.#sent.set(way.nextNumber++, attempt);
     const lose = (error: unknown) => this.#lose(way.stream, messageOf(error));
     try {
-      way.isFull = !way.stream.write(encodeGroup({ deadlineMs, items: group.map(dataOf) }));
+      const frame = encodeGroup({ firstNumber, deadlineMs, items: group.map(dataOf) });
+      way.isFull = !way.stream.write(frame);
     } catch (error) {
       lose(error);
       return;

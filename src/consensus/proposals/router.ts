@@ -5,6 +5,7 @@
 
 import type { NodeId } from '../../../raft/types.ts';
 import type { Clock } from '../../lib/clock.ts';
+import { afterThisEvent } from '../../lib/event-loop/turn-end.ts';
 import type { Leadership } from '../leadership.ts';
 import { PROPOSE_DEADLINE_MS, type ProposeResult, type SubmitOptions } from '../types.ts';
 import type { Attempt, Outcome } from './attempt.ts';
@@ -19,6 +20,12 @@ export type Router = {
 
 /** Delay before a refused proposal is retried, unless the leader changes earlier. */
 const REFUSED_PAUSE_MS = 25;
+
+const NO_LEADER: ProposeResult = {
+  kind: 'dropped',
+  reason: 'no leader was found in time',
+  code: 'no-leader',
+};
 
 /** One proposal through all of its attempts, of which at most one is under way. */
 export class RoutedProposal implements Attempt {
@@ -103,15 +110,14 @@ export class RoutedProposal implements Attempt {
     };
     const leftMs = Math.max(0, this.endMs - clock.monotonicMs());
     const timer = clock.after(Math.min(delayMs, leftMs), resume);
-    // In a microtask, because the member still has to end the attempts with the former leader.
-    const forget = leadership.onNextLeader(() => queueMicrotask(resume));
+    // Not at once, because the member still has to end the attempts with the former leader.
+    const forget = leadership.onNextLeader(() => afterThisEvent(resume));
     this.#cancelPause = cancel;
   }
 
   #giveUp(): void {
-    if (this.#refusal !== undefined) this.#finish({ kind: 'dropped', reason: this.#refusal });
-    else
-      this.#finish({ kind: 'dropped', reason: 'no leader was found in time', code: 'no-leader' });
+    const reason = this.#refusal;
+    this.#finish(reason === undefined ? NO_LEADER : { kind: 'dropped', reason });
   }
 
   #finish(result: ProposeResult): void {

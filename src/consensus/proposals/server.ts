@@ -9,6 +9,7 @@
 
 import type { LogIndex, NodeId } from '../../../raft/types.ts';
 import type { Clock } from '../../lib/clock.ts';
+import { afterThisEvent } from '../../lib/event-loop/turn-end.ts';
 import type { MeshStream } from '../../mesh/types.ts';
 import type { Attempt, Outcome, Placement } from './attempt.ts';
 import { type Answer, decodeGroup, encodeAnswers } from './wire.ts';
@@ -31,7 +32,6 @@ type Applied = Extract<Outcome, { readonly kind: 'applied' }>;
 export class ProposalServer {
   readonly #host: Host;
   readonly #stream: MeshStream;
-  #nextNumber = 0;
   /** The answers for the next frame. */
   #answers: Answer[] = [];
   /** The proposals that were applied here since the last tick. */
@@ -68,11 +68,11 @@ export class ProposalServer {
   }
 
   #take(frame: Uint8Array): void {
-    const { deadlineMs, items } = decodeGroup(frame);
+    const { firstNumber, deadlineMs, items } = decodeGroup(frame);
     const endMs = this.#host.clock.monotonicMs() + deadlineMs;
     this.#host.onServing(this.peer);
-    for (const data of items) {
-      const number = this.#nextNumber++;
+    for (const [at, data] of items.entries()) {
+      const number = firstNumber + at;
       const settle = (outcome: Outcome) => this.#settle(number, outcome);
       const placement = this.#host.append({ data, endMs, settle });
       if (placement !== undefined) this.#answers.push({ number, placement });
@@ -92,7 +92,7 @@ export class ProposalServer {
 
   #answer(answer: Answer): void {
     this.#answers.push(answer);
-    if (this.#answers.length === 1) queueMicrotask(() => this.#flush());
+    if (this.#answers.length === 1) afterThisEvent(() => this.#flush());
   }
 
   #flush(): void {

@@ -1,8 +1,9 @@
 /**
- * The frames of the stream on which a follower forwards proposals. Both sides number the stream's
- * proposals from 0, in the order of sending.
+ * The frames of the stream on which a follower forwards proposals. The follower numbers the stream's
+ * proposals, and each frame has the number of its first one. If the leader counted them itself, one
+ * lost frame would give every later write the result of another.
  *
- *     follower to leader:  [deadlineMs, [data, ...]]
+ *     follower to leader:  [firstNumber, deadlineMs, [data, ...]]
  *     leader to follower:  [answer, ...], each [number, index, term] or [number, outcome]
  */
 
@@ -14,21 +15,22 @@ import { decodeOutcome, GROUP_ITEMS_MAX, type Outcome, type Placement } from './
 export const PROPOSALS_PROTOCOL = '/skein/proposals/1';
 
 /** Proposals that are forwarded together. */
-export type Group = { readonly deadlineMs: number; readonly items: readonly Uint8Array[] };
+type Group = { readonly deadlineMs: number; readonly items: readonly Uint8Array[] };
+type NumberedGroup = Group & { readonly firstNumber: number };
 
 /** A placement can be followed by an outcome for the same proposal. */
 export type Answer =
   | { readonly number: number; readonly placement: Placement }
   | { readonly number: number; readonly outcome: Outcome };
 
-export function encodeGroup({ deadlineMs, items }: Group): Uint8Array {
-  return encode([deadlineMs, items]);
+export function encodeGroup({ firstNumber, deadlineMs, items }: NumberedGroup): Uint8Array {
+  return encode([firstNumber, deadlineMs, items]);
 }
 
 /** Throws for a malformed frame. */
-export function decodeGroup(frame: Uint8Array): Group {
-  const [deadlineMs, items] = list(decode(frame));
-  return validGroup(deadlineMs, items);
+export function decodeGroup(frame: Uint8Array): NumberedGroup {
+  const [firstNumber, deadlineMs, items] = list(decode(frame));
+  return { firstNumber: count(firstNumber), ...validGroup(deadlineMs, items) };
 }
 
 /** Throws config-invalid unless the two values, which a peer has sent, make a group. */

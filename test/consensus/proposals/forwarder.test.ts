@@ -111,6 +111,25 @@ t.test('forwarding: a lost stream leaves its proposals unknown, and not later on
   t.match(later, [{ kind: 'applied', index: 2 }]);
 });
 
+t.test('forwarding: frames that change places do not exchange their results', async (t) => {
+  const { forward, follower, log, placements, applyHere } = setUp(t);
+  const frames: Uint8Array[] = [];
+  const openStream = follower.openStream.bind(follower);
+  follower.openStream = async (...args) => {
+    const stream = await openStream(...args);
+    const write = stream.write.bind(stream);
+    stream.write = (frame) => frames.unshift(frame) < 2 || frames.every(write);
+    return stream;
+  };
+  const first = forward(Buffer.of(1));
+  await until(() => frames.length === 1, 'the first frame');
+  const second = forward(Buffer.of(2));
+  await until(() => placements.size === 2, 'both indexes are known');
+  t.strictSame(log[0]?.data[0], 2, 'the second proposal has the first index');
+  applyHere(1);
+  t.strictSame([kinds(first), kinds(second)], [[], ['applied']]);
+});
+
 t.test('forwarding: a proposal that never left is refused', async (t) => {
   const { forward, network, log } = setUp(t);
   network.cut(['leader'], ['follower'], { notice: true });
@@ -152,7 +171,12 @@ t.test('forwarding: a leader of an earlier release gets requests', async (t) => 
 t.test('forwarding: a malformed frame ends the stream, and appends nothing', async (t) => {
   const { follower, log } = setUp(t);
   const tooMany = Array.from({ length: 257 }, () => Buffer.of(1));
-  for (const frame of [Buffer.of(0xc1), encode([1000, ['text']]), encode([1000, tooMany])]) {
+  const malformed = [
+    [0, 1000, ['text']],
+    [0, 1000, tooMany],
+    [-1, 1000, [Buffer.of(1)]],
+  ];
+  for (const frame of [Buffer.of(0xc1), ...malformed.map(encode)]) {
     const stream = await follower.openStream('leader', PROPOSALS_PROTOCOL, { deadlineMs: 5000 });
     stream.write(frame);
     await t.rejects(stream.receive(() => t.fail('an answer')));
