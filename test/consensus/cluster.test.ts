@@ -338,6 +338,17 @@ t.test('consensus: a member whose disk fails ends, and the others continue', asy
   await agreement(cluster);
 });
 
+t.test("consensus: a follower's write does not wait for the leader's apply", async (t) => {
+  const cluster = await clusterOf(t, ['a', 'b', 'c'], { consensus: { diskStallMs: 600_000 } });
+  const leader = await cluster.leader();
+  const [follower] = cluster.followers(leader) as [TestMember];
+  const release = hang(cluster, leader);
+  const revision = await write(follower.store, 'x');
+  t.ok(leader.store.revision() < revision, 'the leader has not applied the write');
+  release();
+  await agreement(cluster);
+});
+
 t.test('consensus: a leader whose disk hangs transfers leadership', async (t) => {
   const cluster = await clusterOf(t, ['a', 'b', 'c'], { consensus: { diskStallMs: 300 } });
   const leader = await cluster.leader();

@@ -85,6 +85,10 @@ const seenByClients = (of: Mutant): Mutant => ({
   skip: INSIDERS,
 });
 const amidSnapshots = (of: Mutant): Mutant => ({ ...of, adjust: themeOfSnapshots });
+const amidOldReleases = (of: Mutant): Mutant => ({
+  ...of,
+  adjust: (drawn) => ({ ...drawn, releases: { ...drawn.releases, olds: 0.5 } }),
+});
 /** Frequent changes of leader with uncommitted tails, and logs replicated entry by entry. */
 const amidFallenLeaders = (of: Mutant): Mutant => ({
   ...of,
@@ -293,6 +297,33 @@ export const mutants: readonly Mutant[] = [
     'proposals/forwarder.ts',
     'settleOnce(sent, number, unknown(reason));',
     'settleOnce(sent, number, refused(reason));',
+  ]),
+  amidOldReleases(
+    driver('a request whose response was lost is reported as refused', [
+      'proposals/by-request.ts',
+      '(isRefused ? refused : unknown)',
+      'refused',
+    ]),
+  ),
+  driver(
+    'a write outlives its leader, and takes the result of any entry at its index',
+    ['proposals/proposals.ts', 'this.#placements.abandon(reason);', ''],
+    ['proposals/placements.ts', 'placed.term === term', 'term > 0'],
+  ),
+  driver('a forwarded write that was applied before its index came is reported as refused', [
+    'proposals/placements.ts',
+    "unknown('applied before its index was known')",
+    "refused('applied before its index was known')",
+  ]),
+  driver('the leader answers forwarded writes under the numbers of others', [
+    'proposals/server.ts',
+    'firstNumber + at',
+    'firstNumber + items.length - 1 - at',
+  ]),
+  driver('a page of entries is overtaken by later messages to the store', [
+    'relay/machine-relay.ts',
+    "this.#calls.tellLater('machine.apply', page);",
+    "this.#clock.after(LINGER_MS, () => this.#calls.tell('machine.apply', page));",
   ]),
   amidSnapshots(
     driver('the log is compacted before its snapshot is durable', [

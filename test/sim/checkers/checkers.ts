@@ -55,7 +55,7 @@ export class Checkers {
     this.clients = new ClientCheckers(fail, history);
     this.elections = new ElectionCheckers(fail, history);
     this.applied = new AppliedCheckers(fail, history);
-    this.proposals = new ProposalCheckers(fail);
+    this.proposals = new ProposalCheckers(fail, history);
     this.watches = new WatchCheckers(fail, history);
     this.roles = new RoleCheckers(fail);
     this.rotation = new RotationCheckers(fail);

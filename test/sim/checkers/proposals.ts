@@ -1,22 +1,25 @@
 /**
- * Laws of proposals: committed no more often than proposed, never after they were dropped, and
- * fenced singletons.
+ * Laws of proposals: committed no more often than proposed, never after they were dropped, answered
+ * with their own result, and fenced singletons.
  */
 
-import type { CommandOrigin } from '../../../src/store/commands.ts';
+import type { CommandOrigin, CommandResult } from '../../../src/store/commands.ts';
 import { decodeCommand } from '../../../src/store/commands.ts';
 import type { Fail } from './failing.ts';
+import { describeResult, type History } from './history.ts';
 import type { Outcome } from './store-model.ts';
 
 type Fate = { proposed: number; dropped: number; committed: number };
 
 export class ProposalCheckers {
   readonly #fail: Fail;
+  readonly #history: History;
   readonly #fates = new Map<string, Fate>();
   readonly #newestFence = new Map<string, number>();
 
-  constructor(fail: Fail) {
+  constructor(fail: Fail, history: History) {
     this.#fail = fail;
+    this.#history = history;
   }
 
   /** A client proposes `data` once. */
@@ -32,6 +35,17 @@ export class ProposalCheckers {
     const fate = this.#fate(name);
     fate.dropped++;
     this.#check(name, fate);
+  }
+
+  /** Consensus reports that this proposal was applied at `index`, with `result`. */
+  applied(name: string, index: number, result: unknown): void {
+    const outcome = this.#history.outcomeAt(index);
+    const owner = outcome?.command && nameOf(outcome.command);
+    const expected = describeResult(outcome?.result);
+    const found = describeResult(result as CommandResult | undefined);
+    if (owner === name && found === expected) return;
+    const facts = { proposal: name, index, owner, expected, found };
+    this.#fail('applied once', 'a proposal is answered with the result of its own entry', facts);
   }
 
   /** A command is committed at `index`. */

@@ -94,6 +94,9 @@ export async function bootReplica(boot: BootComponents, replica: Replica): Promi
           const name = checkers.proposals.proposed(data);
           const outcome = await consensus.propose(data, how);
           if (outcome.kind === 'dropped') checkers.proposals.dropped(name);
+          if (outcome.kind === 'applied') {
+            checkers.proposals.applied(name, outcome.index, outcome.result);
+          }
           return outcome;
         },
         readBarrier: (how) => consensus.readBarrier(how),

@@ -1,7 +1,9 @@
 /**
  * The network between machines: latency with a minimum and a mean, limited bandwidth, loss,
- * duplication, reordering, held links, and partitions in one or both directions. Frames of a stream
- * keep their order, and their loss breaks it; Raft messages may be treated like datagrams.
+ * duplication, reordering, held links, and partitions in one or both directions. Raft messages may be
+ * treated like datagrams. The loss of another frame breaks its stream. Such frames keep their order,
+ * except that later ones can overtake a frame that is held or lost. No real stream does that, so the
+ * product is tested beyond what the mesh promises.
  */
 
 import type { NodeId } from '../../../raft/types.ts';
