@@ -33,6 +33,8 @@ const UNREADABLE: Attachment = {
 export class AttachmentFiles {
   readonly #directory: string;
   readonly #log: Logger;
+  /** The files that `all` has read, which it does after each pod's start. Nobody else writes them. */
+  readonly #cached = new Map<string, Promise<Attachment | undefined>>();
 
   constructor(directory: string, log: Logger) {
     this.#directory = directory;
@@ -57,10 +59,12 @@ export class AttachmentFiles {
     const temporary = `${this.#path(containerId)}.new`;
     await writeFile(temporary, JSON.stringify(attachment), { mode: 0o600, flush: true });
     await rename(temporary, this.#path(containerId));
+    this.#cached.delete(containerId);
   }
 
-  remove(containerId: string): Promise<void> {
-    return rm(this.#path(containerId), { force: true });
+  async remove(containerId: string): Promise<void> {
+    await rm(this.#path(containerId), { force: true });
+    this.#cached.delete(containerId);
   }
 
   /** Ids of all containers with an attachment. */
@@ -78,7 +82,12 @@ export class AttachmentFiles {
   async all(): Promise<ReadonlyMap<string, Attachment>> {
     const found = new Map<string, Attachment>();
     for (const containerId of await this.list()) {
-      found.set(containerId, (await this.read(containerId)) ?? UNREADABLE);
+      // The promise is cached, so that a write that ends during the read discards its result.
+      const reading = this.#cached.get(containerId) ?? this.read(containerId);
+      this.#cached.set(containerId, reading);
+      const attachment = await reading;
+      if (attachment === undefined) this.#cached.delete(containerId);
+      found.set(containerId, attachment ?? UNREADABLE);
     }
     return found;
   }

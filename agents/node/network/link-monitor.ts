@@ -35,12 +35,34 @@ const WITH_PARENT = ['--pdeathsig', 'KILL'];
  */
 const LOSS = /^Deleted |state DOWN|^\w+ all (?:forwarding off|rp_filter (?:strict|loose))/;
 
+/** A line about the host's end of a pod's link, which the CNI plugins name like this. */
+const POD_LINK = /^(Deleted )?\d+: (veth[0-9a-f]{8})@\w+: </;
+
+/**
+ * Returns the function that tells for each line of `ip monitor`, in order, whether it reports a
+ * loss. A pod's new link is down twice before it first comes up, which is none: without a qdisc,
+ * and then without a carrier.
+ */
+export function lossDetector(): (line: string) => boolean {
+  const newLinks = new Set<string>();
+  return (line) => {
+    const [, deleted, link] = POD_LINK.exec(line) ?? [];
+    if (link === undefined) return LOSS.test(line);
+    const wasNew = newLinks.delete(link);
+    const isNew = line.includes(' qdisc noop ') || (wasNew && line.includes('NO-CARRIER'));
+    if (deleted || !isNew) return LOSS.test(line);
+    newLinks.add(link);
+    return false;
+  };
+}
+
 /** Keeps `ip monitor` running until the agent ends. */
 export function monitorLinks(agent: NodeAgentContext, { lost, seen }: LinkListeners): void {
   let program: RunningProgram | undefined;
+  const isLoss = lossDetector();
   const report = (line?: string): void => {
     seen?.(line);
-    if (line === undefined || LOSS.test(line)) lost(line);
+    if (line === undefined || isLoss(line)) lost(line);
   };
   const starts = syncQueue(agent, {
     name: 'link-monitor',

@@ -235,6 +235,16 @@ t.test('pod-network: one unreadable file keeps no node down', async (t) => {
   t.equal(mode & 0o777, 0o600);
 });
 
+t.test('attachments: a file is read once for all listings, and again after a write', async (t) => {
+  const files = new AttachmentFiles(testdir(t, {}), silentLogger);
+  const pending = { config: CONFIG, ips: [], hostPorts: [], args: {} };
+  await files.write('c1', pending);
+  const first = (await files.all()).get('c1');
+  t.equal((await files.all()).get('c1'), first);
+  await files.write('c1', { ...pending, ips: ['10.244.0.2'] });
+  t.strictSame((await files.all()).get('c1')?.ips, ['10.244.0.2']);
+});
+
 t.test('pod-network: a pod whose sandbox is made anew has its address again', async (t) => {
   const { open, calls } = world(t);
   const podUid = 'u1';
