@@ -27,8 +27,11 @@ const EXIT_POLL_MS = 20;
 /** Time for a command whose client left to finish with the input that it has. */
 const HANG_UP_MS = 2_000;
 
-/** Correcting the OOM score takes two more calls to Docker. Most probes have ended by then. */
-const PROBE_SCORE_DELAY_MS = 250;
+/**
+ * Correcting the OOM score takes two more calls to Docker. This is longer than a probe's default
+ * timeout, so that an overloaded node, whose probes are all slow, does not get that work on top.
+ */
+const PROBE_SCORE_DELAY_MS = 2_000;
 
 const HEADER_BYTES = 8;
 const STDERR = 2;

@@ -79,6 +79,8 @@ const LOG_ROTATION: LogRotation = { fileMib: 10, files: 5 };
 const PULL_STALL_MS = 120_000;
 /** Backoff for reconnecting the event stream. */
 const EVENTS_RETRY = { initialMs: 200, maxMs: 5_000 };
+/** Connections that are kept open between exec probes. */
+const PROBE_CONNECTIONS_MAX = 4;
 /** Exists while SELinux is enforcing or permissive. */
 const SELINUX_MODE = '/sys/fs/selinux/enforce';
 
@@ -100,6 +102,7 @@ class TerseAgent extends http.Agent {
 
 class DockerRuntime implements ContainerRuntime {
   readonly #docker: Docker;
+  readonly #probeDocker: Docker;
   readonly #containerd = new ContainerdStore();
   readonly #cgroups = new Hierarchies();
   readonly #accounts: ImageAccountsReader;
@@ -114,6 +117,9 @@ class DockerRuntime implements ContainerRuntime {
     // containers that it is about to kill.
     const agent = new TerseAgent({ keepAlive: false });
     this.#docker = dockerAt(socketPath, { agent });
+    // A probe starts no container, so its three calls may share a connection.
+    const reusing = new TerseAgent({ keepAlive: true, maxFreeSockets: PROBE_CONNECTIONS_MAX });
+    this.#probeDocker = dockerAt(socketPath, { agent: reusing });
     this.#clock = options.clock ?? systemClock;
     this.#random = options.random ?? entropyRandom();
     this.#registryAnswerMs = registryAnswerMs;
@@ -380,7 +386,11 @@ class DockerRuntime implements ContainerRuntime {
     signal: AbortSignal,
   ): Promise<ExecResult> {
     return this.#call('running a command', signal, () =>
-      execToEnd(this.#docker, { id, command, ...options }, signal),
+      execToEnd(
+        options.isProbe ? this.#probeDocker : this.#docker,
+        { id, command, ...options },
+        signal,
+      ),
     );
   }
 
