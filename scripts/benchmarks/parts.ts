@@ -46,6 +46,9 @@ export const PARTS: readonly Part[] = [
   ),
   part('api', 'API throughput', api),
   part('pods', 'Pods', pods),
+  part('pod-cpu', 'CPU of pods', async ({ quick }) =>
+    (await import('./pods/cpu.ts')).benchPodCpu(quick),
+  ),
   part('start', 'Start', async ({ quick }) => (await import('./node/start.ts')).benchStart(quick)),
   ...Object.entries(FAILOVER_PARTS).map(([name, faults]) =>
     part(`failover ${name}`, `Fail-over: ${name}`, ({ quick }) => benchFailover(faults, quick)),

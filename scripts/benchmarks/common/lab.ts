@@ -48,7 +48,14 @@ const decode = (text: string): string => Buffer.from(text, 'base64').toString('u
 export async function startBenchLab(
   name: string,
   nodes: number,
-  { flags = [], workers = 0, faults = false, images = true, program, runtime }: BenchLabOptions = {},
+  {
+    flags = [],
+    workers = 0,
+    faults = false,
+    images = true,
+    program,
+    runtime,
+  }: BenchLabOptions = {},
 ): Promise<BenchLab> {
   const report = () => {};
   await labDown(name, report);

@@ -1,0 +1,47 @@
+/** Counts the CPU time of all processes of a lab's host, also of those that live for a moment. */
+
+import { existsSync } from 'node:fs';
+import { mkdir, readFile, writeFile } from 'node:fs/promises';
+import { cgroupOf } from '../../../src/lab/host.ts';
+import { processesIn } from '../../../src/lab/host-processes.ts';
+import { hostOf } from '../../../src/lab/plan.ts';
+import { loadLab } from '../../../src/lab/state.ts';
+import { readProcessStat } from '../../../src/lib/linux/process-stat.ts';
+
+/**
+ * Milliseconds. `docker` is dockerd, containerd, the shims and the runtime. `skein` is Skein with
+ * the programs that it runs, such as CNI plugins. The rest of `all` is spent in the pods' cgroups.
+ */
+export type HostCpu = { readonly all: number; readonly skein: number; readonly docker: number };
+
+const IS_V2 = existsSync('/sys/fs/cgroup/cgroup.controllers');
+const HIERARCHY = IS_V2 ? '/sys/fs/cgroup' : '/sys/fs/cgroup/cpuacct';
+
+/**
+ * Moves the processes of a host without pods below the cgroup of its containers, which the lab
+ * removes at its end. Returns the function that reads the times.
+ */
+export async function meterHost(lab: string, name: string): Promise<() => Promise<HostCpu>> {
+  const { plan, state } = await loadLab(lab);
+  const host = hostOf(plan, name);
+  const root = `${HIERARCHY}${cgroupOf(plan, host)}`;
+  const dockerd = state.hosts[name]?.dockerd?.pid;
+  for (const part of ['skein', 'docker']) await mkdir(`${root}/${part}`, { recursive: true });
+  for (const { pid } of await processesIn(host.netns)) {
+    const parent = (await readProcessStat(pid))?.parent;
+    const part = pid === dockerd || parent === dockerd ? 'docker' : 'skein';
+    await writeFile(`${root}/${part}/cgroup.procs`, String(pid)).catch((error: unknown) => {
+      if ((error as NodeJS.ErrnoException).code !== 'ESRCH') throw error;
+    });
+  }
+  return async () => ({
+    all: await usedMs(root),
+    skein: await usedMs(`${root}/skein`),
+    docker: await usedMs(`${root}/docker`),
+  });
+}
+
+async function usedMs(group: string): Promise<number> {
+  if (!IS_V2) return Number(await readFile(`${group}/cpuacct.usage`, 'utf8')) / 1e6;
+  return Number(/^usage_usec (\d+)/m.exec(await readFile(`${group}/cpu.stat`, 'utf8'))?.[1]) / 1e3;
+}
