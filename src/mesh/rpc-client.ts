@@ -76,7 +76,11 @@ export class RpcClient {
       );
       const forget = () => signal?.removeEventListener('abort', onAbort);
       this.#pending.set(id, { resolve, reject, timer, forget });
-      this.#stream.send(frame).catch((error: Error) => this.#takePending(id)?.reject(error));
+      try {
+        this.#stream.write(frame);
+      } catch (error) {
+        this.#takePending(id)?.reject(error as Error);
+      }
     });
   }
 
@@ -88,11 +92,11 @@ export class RpcClient {
 
   async #readAnswers(): Promise<void> {
     try {
-      for await (const bytes of this.#stream.frames) {
+      await this.#stream.receive((bytes) => {
         const frame = decodeRpcFrame(bytes);
         if (frame.kind === 'answer') this.#takePending(frame.id)?.resolve(frame.body);
         else if (frame.kind === 'failure') this.#takePending(frame.id)?.reject(frame.error);
-      }
+      });
       this.stop(this.#lost(undefined));
     } catch (cause) {
       this.stop(this.#lost(cause));

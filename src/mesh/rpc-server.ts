@@ -112,13 +112,16 @@ class RpcSession {
   }
 
   #send(id: number, bytes: Uint8Array): void {
-    const sent = this.#stream.send(bytes).catch((error: unknown) => {
+    try {
+      if (!this.#stream.write(bytes)) this.backlog ??= this.#awaitRoom();
+    } catch (error) {
       // A response that is too large becomes an error; a lost stream ends the read loop.
       if (error instanceof SkeinError && error.code === 'frame-too-large') this.#fail(id, error);
-    });
-    this.backlog = sent;
-    void sent.then(() => {
-      if (this.backlog === sent) this.backlog = undefined;
-    });
+    }
+  }
+
+  async #awaitRoom(): Promise<void> {
+    await this.#stream.drained().catch(() => {});
+    this.backlog = undefined;
   }
 }

@@ -100,10 +100,22 @@ export function relayStream(
     const { code, message, retryable } = toOperational(error, stream.protocol);
     calls.tell('stream.abort', id, code, message, retryable);
   };
+  let untold = 0;
+  const write = (frame: Uint8Array): void => {
+    stream.write(frame);
+    untold += frame.length + FRAME_WEIGHT;
+    if (untold < GRANT_BYTES) return;
+    const bytes = untold;
+    untold = 0;
+    stream.drained().then(() => calls.tell('stream.taken', id, bytes), broken);
+  };
   table.add(id, {
-    onFrame: (frame) => {
-      const weight = frame.length + FRAME_WEIGHT;
-      stream.send(frame).then(() => calls.tell('stream.taken', id, weight), broken);
+    onFrame(frame) {
+      try {
+        write(frame);
+      } catch (error) {
+        broken(error);
+      }
     },
     onTaken: (bytes) => window.taken(bytes),
     onEnd: () => void stream.closeWrite().catch(broken),
