@@ -20,6 +20,8 @@ const QUICK: Readonly<Record<string, number>> = {
   'a read is not confirmed by a quorum, by what clients see': 1,
   'a write is acknowledged when it is proposed': 1,
   'a request whose response was lost is reported as refused': 3,
+  'the leader answers forwarded writes under the numbers of others': 5,
+  'a page of entries is overtaken by later messages to the store': 1,
   'the log is compacted before its snapshot is durable': 17,
   'a snapshot lacks its configuration': 1,
   'a new leader answers reads at once': 12,

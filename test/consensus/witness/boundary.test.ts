@@ -5,6 +5,7 @@ import { asIndex, asTerm, type Entry, type Message } from '../../../raft/types.t
 import { CONTROL_METHOD } from '../../../src/consensus/control.ts';
 import { encodeMessages, RAFT_PROTOCOL } from '../../../src/consensus/message-codec.ts';
 import { PROPOSE_METHOD } from '../../../src/consensus/proposals/by-request.ts';
+import { encodeGroup, PROPOSALS_PROTOCOL } from '../../../src/consensus/proposals/wire.ts';
 import {
   decodeAnswer,
   encodeChunk,
@@ -189,6 +190,13 @@ t.test('boundary: a witness can neither write nor change the members', async (t)
   ] as const) {
     await t.rejects(site.run(mesh.request('a', method, body, DEADLINE)), /a witness may not/);
   }
+  const leader = await site.leader();
+  const stream = await site.run(mesh.openStream(leader.name, PROPOSALS_PROTOCOL, DEADLINE));
+  const ended = stream.receive(() => t.fail('an answer')).catch(() => {});
+  const group = { firstNumber: 0, deadlineMs: 1_000, items: [Buffer.from('x')] };
+  await site.run(stream.send(encodeGroup(group)).catch(() => {}));
+  await site.run(ended);
+  t.ok(stream.closed.aborted, 'its stream of proposals is ended');
 });
 
 t.test('boundary: a leader without a key sends a witness nothing', async (t) => {
