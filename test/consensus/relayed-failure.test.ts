@@ -1,11 +1,15 @@
 /** Consensus does not wait for the apply in the other thread, so it learns of a failure late. */
 
 import t from 'tap';
+import { startRelayedConsensus } from '../../src/consensus/relay/relayed-consensus.ts';
 import type { CommittedEntry } from '../../src/consensus/types.ts';
 import { SkeinError } from '../../src/lib/errors.ts';
+import { ThreadCalls } from '../../src/lib/event-loop/thread-calls.ts';
 import { StoreState } from '../../src/store/state.ts';
+import { connectedPorts } from '../support/connected-ports.ts';
 import { relay, TestCluster } from '../support/consensus-cluster.ts';
 import { until } from '../support/until.ts';
+import { VirtualClock } from '../support/virtual-clock.ts';
 
 relay.on = true;
 
@@ -30,4 +34,28 @@ t.test('relayed consensus: a failed apply ends the member, and confirms nothing'
   await t.rejects(read);
   await until(() => fatal.length > 0, 'the end of the member');
   t.match(fatal, [{ code: 'version-unsupported', message: 'a command of a later release' }]);
+});
+
+t.test('relayed consensus: after a failed apply no reader passes, and nobody leads', async (t) => {
+  const onError = (error: unknown) => t.error(error);
+  const [near, far] = connectedPorts();
+  const [calls, beyond] = [new ThreadCalls(near, onError), new ThreadCalls(far, onError)];
+  t.teardown(() => calls.end());
+  const clock = new VirtualClock();
+  const components = { nodeId: 'a', calls, stateMachine: new FragileState(), clock, onError };
+  const consensus = await startRelayedConsensus(components, async () => {});
+  consensus.onLeadership((event) => t.fail(`leadership is ${event.kind}`));
+  // The other thread counts the entry as applied, and has not heard of the failure.
+  beyond.serve('consensus.position', () => 1);
+  beyond.serve('consensus.oldest', () => null);
+  beyond.tell('machine.apply', [[1, 1, POISON]]);
+  const status = { ...consensus.status(), commit: 1, applied: 1 };
+  beyond.tell('consensus.status', { status, levels: { level: 1, members: [] }, writeAgeMs: 0 });
+  beyond.tell('consensus.leadership', { kind: 'gained', term: 1 });
+  const read = consensus.readBarrier({ deadlineMs: 1_000 });
+  // This answer comes after all of the above, and after the read index.
+  await consensus.oldestStored();
+  t.equal(consensus.status().applied, 1);
+  clock.advance(1_000);
+  await t.rejects(read, { code: 'no-leader' });
 });
