@@ -13,6 +13,7 @@ const dockerd = `${DEBIAN_TESTING}/dockerd`;
 const cluster = await TestCluster.start(t, {
   name: 'docker-rules',
   docker: 'stock',
+  runtime: 'runc',
   dockerds: { node2: dockerd, node3: dockerd },
   containerdStores: ['node2'],
 });

@@ -3,6 +3,7 @@
 import t from 'tap';
 import { application } from './server/application.ts';
 import { limits, oom, privileged, resize, swap } from './server/cgroups.ts';
+import { switchToCrun } from './server/crun.ts';
 import { missingModule } from './server/modules.ts';
 import { chaosOnClock, chaosOnDisk, chaosOnPower, chaosOnServices } from './server/node-chaos.ts';
 import { powerCut, powerOff, reboot, rebootPastLogind } from './server/power.ts';
@@ -31,5 +32,10 @@ await runOnServer(t, options, {
   'chaos-disk': chaosOnDisk,
   'chaos-power': chaosOnPower,
   'missing-module': missingModule,
+  crun: switchToCrun,
+  'crun-limits': limits,
+  'crun-oom': oom,
+  'crun-resize': resize,
+  'crun-swap': swap,
   purge,
 });

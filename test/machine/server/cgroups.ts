@@ -132,14 +132,17 @@ async function checkLimits(t: Test, guest: Guest, { scope, memory, cpu }: Limits
   const lines = await guest.run(`cd ${scope}; grep '' ${Object.keys(expected).join(' ')}`);
   const wanted = Object.entries(expected).map(([file, value]) => `${file}:${value}`);
   t.strictSame(lines.split('\n'), wanted, `the kernel has ${memory / MIB} MiB and CPU ${cpu}`);
+  const ofChild = `cd ${scope}; [ ! -d container ] || cd container; cat memory.max cpu.max`;
+  t.equal(await guest.run(ofChild), `${memory}\n${cpu}`, "so has crun's child of the scope");
 }
 
 function containerOf({ status }: V1Pod): string {
   return status?.containerStatuses?.[0]?.containerID?.replace('docker://', '') ?? '';
 }
 
-/** Returns the folder of a container's cgroup. */
+/** Returns the folder of a container's scope. Under crun its processes are in a child of that. */
 async function cgroupOf(guest: Guest, container: string): Promise<string> {
   const pid = `$(docker inspect --format '{{.State.Pid}}' ${container})`;
-  return `/sys/fs/cgroup${await guest.run(`cut -d: -f3- /proc/${pid}/cgroup`)}`;
+  const path = await guest.run(`cut -d: -f3- /proc/${pid}/cgroup`);
+  return `/sys/fs/cgroup${path.replace(/\/container$/, '')}`;
 }
