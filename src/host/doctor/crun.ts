@@ -10,22 +10,8 @@ import { tryProgram } from './try-program.ts';
 
 export type Crun = { readonly path: string; readonly version: string };
 
-/**
- * Faults with Docker's systemd cgroup driver that the start of one container does not show. Each is
- * fixed in the version `until`.
- */
-const FAULTS = [
-  {
-    from: '0',
-    until: '1.8.5',
-    fault: 'a running container does not get more memory or CPU when its pod is resized',
-  },
-  {
-    from: '1.18',
-    until: '1.19',
-    fault: 'a container loses its devices when its pod is resized',
-  },
-] as const;
+/** With Docker's systemd cgroup driver, these versions reset a container's devices at an update. */
+const LOSES_DEVICES = { from: '1.18', until: '1.19' };
 /** Earlier versions refuse the version of the OCI specification that a newer Docker states. */
 const ACCEPTS_ANY_DOCKER = '1.14.3';
 
@@ -36,12 +22,11 @@ export async function versionOfCrun(path: string): Promise<Crun | undefined> {
   return version ? { path, version } : undefined;
 }
 
-/** The known faults of this version under this Docker. Pure. */
-export function faultsOf({ version }: Crun, { CgroupDriver }: DockerInfo): string[] {
-  if (CgroupDriver !== 'systemd') return [];
-  return FAULTS.filter(
-    ({ from, until }) => !isBefore(version, from) && isBefore(version, until),
-  ).map(({ fault, until }) => `${fault} (fixed in crun ${until})`);
+/** A known fault under this Docker that the start of one container does not show. Pure. */
+export function faultOf({ version }: Crun, { CgroupDriver }: DockerInfo): string | undefined {
+  const { from, until } = LOSES_DEVICES;
+  if (CgroupDriver !== 'systemd' || isBefore(version, from) || !isBefore(version, until)) return;
+  return `a container loses its devices when its pod is resized (fixed in crun ${until})`;
 }
 
 /** True if an upgrade of Docker may leave this crun unable to start any container. Pure. */

@@ -7,7 +7,7 @@ import { tryDefaultRuntime } from '../../../agents/node/pods/runtime/trial-conta
 import { dockerAt } from '../../lib/docker-client.ts';
 import { maybeFindProgram } from '../../lib/linux/find-program.ts';
 import { installCommand } from '../../lib/linux/packages.ts';
-import { type Crun, faultsOf, refusesNewDocker, tryCrun, versionOfCrun } from './crun.ts';
+import { type Crun, faultOf, refusesNewDocker, tryCrun, versionOfCrun } from './crun.ts';
 import { type Finding, failure, isRoot, warning } from './finding.ts';
 
 const INFO_DEADLINE_MS = 10_000;
@@ -39,7 +39,7 @@ async function evaluateDefault(name: string, info: DockerInfo): Promise<Finding>
   const crun = await versionOfCrun(info.Runtimes?.[name]?.path ?? name);
   if (crun === undefined) return { level: 'ok', detail: `${name} starts containers` };
   const detail = `crun ${crun.version} starts containers`;
-  const [fault] = faultsOf(crun, info);
+  const fault = faultOf(crun, info);
   if (fault) return warning(`${detail}, but ${fault}`, `upgrade crun, or ${BACK_TO_RUNC}`);
   return { level: 'ok', detail, ...(refusesNewDocker(crun) && { advice: BEFORE_UPGRADE }) };
 }
@@ -56,7 +56,7 @@ async function offerCrun(container: Docker.Container, info: DockerInfo): Promise
   }
   const crun = await versionOfCrun(path);
   if (crun === undefined) return fine(`; ${path} does not run`);
-  const obstacle = faultsOf(crun, info)[0] ?? (await tryCrun(crun, container, info));
+  const obstacle = faultOf(crun, info) ?? (await tryCrun(crun, container, info));
   if (obstacle) return fine(`; crun ${crun.version} is no alternative: ${obstacle}`);
   return { ...fine(`, and crun ${crun.version} would too`), advice: stepsFor(crun) };
 }
