@@ -33,7 +33,7 @@ const UNREADABLE: Attachment = {
 export class AttachmentFiles {
   readonly #directory: string;
   readonly #log: Logger;
-  /** The files that `all` has read, which it does after each pod's start. Nobody else writes them. */
+  /** The files that `all` has read, as it does after each pod starts. Nobody else writes them. */
   readonly #cached = new Map<string, Promise<Attachment | undefined>>();
 
   constructor(directory: string, log: Logger) {

@@ -12,7 +12,7 @@ export type ContainerCgroup = {
   readonly controllers: readonly string[];
   /** The directory that the runtime has made for the container. */
   readonly top: string;
-  /** The directory that the process is in: `top`, or one that the container has made below it. */
+  /** The directory that the process is in: `top`, or one that crun or the container made in it. */
   readonly leaf: string;
 };
 

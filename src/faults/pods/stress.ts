@@ -96,10 +96,10 @@ export async function stressUsage(
 
 /** The least memory limit of the container, of the cgroups above it, and of the machine. */
 export async function memoryLimitOf(container: ContainerProcess): Promise<number> {
-  const { controllers, top } = cgroupWith(await cgroupsOf(container), 'memory');
+  const { controllers, leaf } = cgroupWith(await cgroupsOf(container), 'memory');
   const file = controllers.length > 0 ? 'memory.limit_in_bytes' : 'memory.max';
   let least = totalmem();
-  for (let directory = top; directory !== '/sys/fs'; directory = dirname(directory)) {
+  for (let directory = leaf; directory !== '/sys/fs'; directory = dirname(directory)) {
     least = Math.min(least, Number.parseInt(await read(join(directory, file)), 10) || least);
   }
   return least;

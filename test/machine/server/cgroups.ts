@@ -132,8 +132,8 @@ async function checkLimits(t: Test, guest: Guest, { scope, memory, cpu }: Limits
   const lines = await guest.run(`cd ${scope}; grep '' ${Object.keys(expected).join(' ')}`);
   const wanted = Object.entries(expected).map(([file, value]) => `${file}:${value}`);
   t.strictSame(lines.split('\n'), wanted, `the kernel has ${memory / MIB} MiB and CPU ${cpu}`);
-  const ofChild = `cd ${scope}; [ ! -d container ] || cd container; cat memory.max cpu.max`;
-  t.equal(await guest.run(ofChild), `${memory}\n${cpu}`, "so has crun's child of the scope");
+  const ofChild = `cd ${scope}; [ ! -d container ] || cd container; cat memory.max cpu.max memory.oom.group`;
+  t.equal(await guest.run(ofChild), `${memory}\n${cpu}\n1`, "so has crun's child of the scope");
 }
 
 function containerOf({ status }: V1Pod): string {

@@ -11,6 +11,8 @@ import type { GroupLimits } from './limits.ts';
 const BASE = '/sys/fs/cgroup';
 /** Controllers that pods are limited by, or that the runtime limits their containers by. */
 const DELEGATED = ['cpu', 'cpuset', 'memory', 'pids', 'io', 'hugetlb'];
+/** With the systemd driver, crun puts a container's processes into this child of its cgroup. */
+const CHILD_OF_CRUN = 'container';
 /** A group whose last process has just ended is busy for a moment. */
 const BUSY_TRIES = 20;
 const BUSY_WAIT_MS = 25;
@@ -89,7 +91,12 @@ export class Hierarchies {
 
   /** Writes `CONTAINER_FILES` in v2. Never rejects: the container may have exited. */
   async configureContainer(path: string): Promise<void> {
-    if ((await this.version()) === 2) await this.#write(path, CONTAINER_FILES).catch(() => {});
+    if ((await this.version()) === 1) return;
+    // The kernel heeds memory.oom.group only up to the cgroup whose limit is exceeded, and crun
+    // sets the limit on its child cgroup.
+    for (const group of [path, `${path}/${CHILD_OF_CRUN}`]) {
+      await this.#write(group, CONTAINER_FILES).catch(() => {});
+    }
   }
 
   /**
@@ -127,7 +134,6 @@ export class Hierarchies {
     await Promise.all(trees.map(({ name }) => removeTree(join(this.#base, name, path))));
   }
 
-  /** With the systemd driver, crun puts a container's processes into a child of its cgroup. */
   async #processes(path: string): Promise<string[]> {
     const list = join(await this.#directory('memory', path), 'cgroup.procs');
     let pids: string[] = (await readFile(list, 'utf8').catch(() => '')).match(/\d+/g) ?? [];

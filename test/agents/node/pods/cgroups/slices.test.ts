@@ -50,13 +50,14 @@ function systemd(t: Test) {
     fail: () => writeFileSync(bin('down'), ''),
     recover: () => rmSync(bin('down')),
     propertiesOf: (slice: string) => readFileSync(bin(slice), 'utf8'),
-    /** Gives a container's scope systemd's defaults; returns a reader of its files. */
-    resetScope(slice: string, id: string): () => string[] {
+    /** Gives a container's scope, or its child, systemd's defaults; returns a reader of its files. */
+    resetScope(slice: string, id: string, child = ''): () => string[] {
       const scope = join(
         base,
         'kubepods.slice/kubepods-burstable.slice',
         slice,
         `docker-${id}.scope`,
+        child,
       );
       mkdirSync(scope, { recursive: true });
       const files = ['memory.oom.group', 'memory.swap.max'].map((name) => join(scope, name));
@@ -97,6 +98,14 @@ t.test('slices: repair restores what a daemon-reload has reset', async (t) => {
   await groups.ensure(pod('64Mi'));
   const files = resetScope(SLICE, 'c1');
   await groups.repair();
+  t.strictSame(files(), ['1', '0']);
+});
+
+t.test("slices: crun's child of a scope, which has the limit, ends as a whole too", async (t) => {
+  const { groups, resetScope } = systemd(t);
+  await groups.ensure(pod('64Mi'));
+  const files = resetScope(SLICE, 'c1', 'container');
+  await groups.configureContainer(pod('64Mi').metadata.uid ?? '', 'c1');
   t.strictSame(files(), ['1', '0']);
 });
 
