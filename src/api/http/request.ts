@@ -1,7 +1,7 @@
 /**
  * A request as the server's code sees it, whichever version of HTTP has carried it. Node's
  * IncomingMessage is such a request. Node's class for HTTP/2 is not used: it pumps the body through
- * a second stream, and costs a tenth of a small request's time even if there is no body.
+ * a second stream, which it sets up and drains even for a request without a body.
  */
 
 import type { IncomingMessage } from 'node:http';

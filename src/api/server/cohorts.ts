@@ -19,16 +19,22 @@ export class Cohorts {
   #members = 0;
   /** The writes between `join` and `leave`. */
   #writes = 0;
+  /** True if the latest write found no other in progress. */
+  #wasAlone = true;
 
   /**
    * Resolves when the cohort is full or the current turn of the event loop ends. A write never
    * waits for a later turn, because that would form a queue in front of flow control.
    *
-   * Returns undefined if no other write is in progress. Such a write is most likely alone in its
-   * turn, and waiting for the end of the turn would cost it another turn of the event loop.
+   * Returns undefined while writes come one at a time, since waiting would cost each of them a turn
+   * of the event loop. The previous write must have been alone too. Clients whose writes were
+   * answered together send their next ones together, and the first of those would otherwise get a
+   * round of Raft to itself.
    */
   join(): Promise<void> | undefined {
-    if (++this.#writes === 1) return undefined;
+    const wasAlone = this.#wasAlone;
+    this.#wasAlone = ++this.#writes === 1;
+    if (wasAlone && this.#wasAlone) return undefined;
     if (this.#forming === undefined) {
       this.#forming = Promise.withResolvers();
       atTurnEnd(this.#release);

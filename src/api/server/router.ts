@@ -86,7 +86,9 @@ export class Router {
     this.#discovery = { all: documents(true), current: documents(false) };
   }
 
-  /** Serves a request; sets `labels` as soon as it is classified. Throws or rejects with ApiError. */
+  /**
+   * Serves a request; sets `labels` as soon as it is classified. Throws or rejects with ApiError.
+   */
   route(exchange: Exchange, labels: RouteLabels): Promise<void> {
     const path = parsePath(exchange.path);
     if (path.kind !== 'resource') return this.#routePath(exchange, path, labels);

@@ -18,11 +18,13 @@ t.test('cohorts: writes from separate events of one turn take each step together
   t.strictSame(steps, ['decode a', 'decode b', 'admit a', 'admit b']);
 });
 
-t.test('cohorts: the only write in progress does not wait for the end of the turn', async (t) => {
+t.test('cohorts: writes that come one at a time do not wait for the end of the turn', async (t) => {
   const cohorts = new Cohorts();
   t.equal(cohorts.join(), undefined);
   t.type(cohorts.join(), Promise);
   cohorts.leave();
+  cohorts.leave();
+  t.type(cohorts.join(), Promise, 'the first of a further burst');
   cohorts.leave();
   t.equal(cohorts.join(), undefined);
 });
