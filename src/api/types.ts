@@ -5,6 +5,8 @@
  * unchanged.
  */
 
+import type { IncomingMessage } from 'node:http';
+import type { Writable } from 'node:stream';
 import type { FormerFields } from '../resources/common/deployer-managers.ts';
 import type { PodDisruption } from '../resources/core/pod/disruption.ts';
 import type { ResourceKind, ServedVersion } from '../resources/types.ts';
@@ -283,4 +285,13 @@ export type IssuedToken = {
   /** RFC 3339. */
   readonly expirationTimestamp: string;
   readonly audiences: readonly string[];
+};
+
+/** A request of either version of HTTP. Node's IncomingMessage is one; see `http/request.ts`. */
+export type HttpRequest = Pick<
+  IncomingMessage,
+  'method' | 'url' | 'headers' | 'rawHeaders' | 'socket' | 'complete'
+> & {
+  /** Writes the body to `destination`, and ends that only if the body has arrived whole. */
+  pipe(destination: Writable): void;
 };

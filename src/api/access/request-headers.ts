@@ -12,9 +12,8 @@ import type { Logger } from '../../lib/logger.ts';
 import { chainFault } from '../../lib/outbound/verify-chain.ts';
 import type { AuthenticatingProxy } from '../auth/authenticator.ts';
 import { decodeKey, headersOf } from '../auth/impersonation.ts';
-import type { HttpRequest } from '../http/request.ts';
 import { createRefusalLog, type Refusal } from '../refusal-log.ts';
-import type { UserInfo } from '../types.ts';
+import type { HttpRequest, UserInfo } from '../types.ts';
 
 /** The --requestheader flags. Names of headers are in lower case. */
 export type ProxyOptions = {

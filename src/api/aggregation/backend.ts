@@ -15,14 +15,13 @@ import type {
 import type { RemoteVersion } from '../discovery/documents.ts';
 import type { ResourceEntry } from '../discovery/resource-entries.ts';
 import { tooManyRequests } from '../http/errors.ts';
-import type { HttpRequest } from '../http/request.ts';
 import { endpointsOf, resolveService, type ServiceComponents } from '../objects/pick-endpoint.ts';
 import type { V2Part } from '../openapi/document-writer.ts';
 import type { RemoteOpenApi } from '../openapi/documents.ts';
 import { unreachable } from '../proxy/target.ts';
 import { failWithRequest } from '../proxy/transport.ts';
 import { failure, unavailable } from '../status.ts';
-import type { UserInfo } from '../types.ts';
+import type { HttpRequest, UserInfo } from '../types.ts';
 import { CachedDocument } from './cached-document.ts';
 import type { FrontProxy } from './front-proxy.ts';
 

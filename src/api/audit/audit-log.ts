@@ -11,9 +11,8 @@ import { counter, type Series } from '../../lib/instruments.ts';
 import type { Registry } from '../../lib/metrics.ts';
 import { receivedBody } from '../http/body.ts';
 import { type AnswerObserver, observeAnswer } from '../http/exchange.ts';
-import type { HttpRequest } from '../http/request.ts';
 import { decodeProtobuf } from '../protobuf/decode.ts';
-import type { UserInfo } from '../types.ts';
+import type { HttpRequest, UserInfo } from '../types.ts';
 import {
   auditEvent,
   isAtLeast,

@@ -4,9 +4,8 @@
  * own.
  */
 
-import type { HttpRequest } from '../http/request.ts';
 import { badRequest } from '../status.ts';
-import type { UserInfo } from '../types.ts';
+import type { HttpRequest, UserInfo } from '../types.ts';
 import { type Attributes, type Authorizer, decide, refusal } from './authorizer.ts';
 import { serviceAccountGroups } from './service-account-groups.ts';
 

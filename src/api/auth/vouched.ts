@@ -5,7 +5,7 @@
 
 import type { Duplex } from 'node:stream';
 import type { Vouched } from '../../contracts/site-access.ts';
-import type { HttpRequest } from '../http/request.ts';
+import type { HttpRequest } from '../types.ts';
 
 const VOUCHED = Symbol('vouched user');
 type Marked = Duplex & { [VOUCHED]?: Vouched };

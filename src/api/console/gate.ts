@@ -3,9 +3,8 @@
 import type { ServerResponse } from 'node:http';
 import type { TokenLookup } from '../auth/authenticator.ts';
 import type { Exchange } from '../http/exchange.ts';
-import type { HttpRequest } from '../http/request.ts';
 import type { Refuse } from '../refusal-log.ts';
-import type { UserInfo } from '../types.ts';
+import type { HttpRequest, UserInfo } from '../types.ts';
 import type { SessionEndpoints } from './session-endpoints.ts';
 import type { StaticSite } from './static-site.ts';
 import {

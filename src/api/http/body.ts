@@ -2,7 +2,8 @@
 
 import { SkeinError } from '../../lib/errors.ts';
 import { failure } from '../status.ts';
-import { bodyStreamOf, type HttpRequest, onBodyEnd } from './request.ts';
+import type { HttpRequest } from '../types.ts';
+import { bodyStreamOf, onBodyEnd } from './request.ts';
 
 /** Largest body, as upstream's. */
 const BODY_BYTES_MAX = 3 * 1024 * 1024;

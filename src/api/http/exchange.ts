@@ -2,9 +2,8 @@
 
 import type { ServerResponse } from 'node:http';
 import type { Duplex } from 'node:stream';
-import type { RequestContext, UserInfo } from '../types.ts';
+import type { HttpRequest, RequestContext, UserInfo } from '../types.ts';
 import type { Query } from './query.ts';
-import type { HttpRequest } from './request.ts';
 
 export type Exchange = {
   readonly request: HttpRequest;

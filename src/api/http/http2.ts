@@ -14,8 +14,9 @@ import { Duplex } from 'node:stream';
 import type { TLSSocket } from 'node:tls';
 import { type Clock, systemClock, type Timer } from '../../lib/clock.ts';
 import type { LogRefusal } from '../refusal-log.ts';
+import type { HttpRequest } from '../types.ts';
 import { HEAD_BYTES_MAX, HEADERS_MAX } from './head-limits.ts';
-import { Http2Request, type HttpRequest } from './request.ts';
+import { Http2Request } from './request.ts';
 
 export type Http2Options = {
   /** An idle connection is closed after this time. */

@@ -16,13 +16,14 @@ import { setTcpUserTimeout } from '../../lib/linux/tcp-user-timeout.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { http } from '../../lib/node-http.ts';
 import { createRefusalLog, type LogRefusal } from '../refusal-log.ts';
+import type { HttpRequest } from '../types.ts';
 import type { Exchange } from './exchange.ts';
 import { HEAD_BYTES_MAX, HEADERS_MAX, HeadBudget } from './head-limits.ts';
 import { Http2Connections } from './http2.ts';
 import { refuseConnection } from './malformed-requests.ts';
 import { byServerName, type CertificateFor } from './named-certificates.ts';
 import { endPause, UNACKNOWLEDGED_MS } from './paused-readers.ts';
-import { bodyStreamOf, type HttpRequest } from './request.ts';
+import { bodyStreamOf } from './request.ts';
 
 export type ListenerOptions = {
   /** Default all addresses. */

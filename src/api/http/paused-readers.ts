@@ -2,7 +2,8 @@
 
 import type { Socket } from 'node:net';
 import { setTcpUserTimeout } from '../../lib/linux/tcp-user-timeout.ts';
-import { Http2Request, type HttpRequest } from './request.ts';
+import type { HttpRequest } from '../types.ts';
+import { Http2Request } from './request.ts';
 
 /** A client that reads nothing of a stream for this long is disconnected. */
 export const READER_PATIENCE_MS = 3_600_000;

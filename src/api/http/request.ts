@@ -1,21 +1,14 @@
 /**
- * A request as the server's code sees it, whichever version of HTTP has carried it. Node's
- * IncomingMessage is such a request. Node's class for HTTP/2 is not used: it pumps the body through
- * a second stream, which it sets up and drains even for a request without a body.
+ * Requests of HTTP/2, and the body of a request of either version. Node's class for such requests
+ * is not used: it pumps the body through a second stream, which it sets up and drains even for a
+ * request without a body.
  */
 
 import type { IncomingMessage } from 'node:http';
 import type { IncomingHttpHeaders, ServerHttp2Stream } from 'node:http2';
 import type { Readable, Writable } from 'node:stream';
 import type { TLSSocket } from 'node:tls';
-
-export type HttpRequest = Pick<
-  IncomingMessage,
-  'method' | 'url' | 'headers' | 'rawHeaders' | 'socket' | 'complete'
-> & {
-  /** Writes the body to `destination`, and ends that only if the body has arrived whole. */
-  pipe(destination: Writable): void;
-};
+import type { HttpRequest } from '../types.ts';
 
 export class Http2Request implements HttpRequest {
   readonly stream: ServerHttp2Stream;

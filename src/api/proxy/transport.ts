@@ -16,8 +16,8 @@ import { unmappedIp } from '../../lib/ip.ts';
 import { TOKEN_SUBPROTOCOL } from '../auth/authenticator.ts';
 import type { Exchange } from '../http/exchange.ts';
 import { READER_PATIENCE_MS } from '../http/paused-readers.ts';
-import type { HttpRequest } from '../http/request.ts';
 import { takeConnection } from '../streams/takeover.ts';
+import type { HttpRequest } from '../types.ts';
 
 /** RFC 9110, 7.6.1. */
 const HOP_BY_HOP = [

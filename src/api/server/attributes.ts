@@ -4,7 +4,7 @@ import { type FieldSelector, parseFieldSelector } from '../../resources/common/f
 import type { Attributes } from '../auth/authorizer.ts';
 import { parsePath, type ResourcePath } from '../http/path.ts';
 import type { Query } from '../http/query.ts';
-import type { HttpRequest } from '../http/request.ts';
+import type { HttpRequest } from '../types.ts';
 import { verbOf } from './resources.ts';
 
 export type ResourceAttributes = Extract<Attributes, { resource: string }>;

@@ -4,7 +4,7 @@ import { SkeinError } from '../../lib/errors.ts';
 import { goDurationMs } from '../../resources/common/go-duration.ts';
 import type { Exchange } from '../http/exchange.ts';
 import { parsePath } from '../http/path.ts';
-import type { HttpRequest } from '../http/request.ts';
+import type { HttpRequest } from '../types.ts';
 import { attributesOf, methodVerb } from './attributes.ts';
 import { isLongRunning } from './flow-gate.ts';
 

@@ -4,7 +4,7 @@ import type { TLSSocket } from 'node:tls';
 import { SITES_DOMAIN, sitePath } from '../../contracts/site-access.ts';
 import type { Exchange } from '../http/exchange.ts';
 import type { ResourcePath } from '../http/path.ts';
-import type { HttpRequest } from '../http/request.ts';
+import type { HttpRequest } from '../types.ts';
 
 const SUFFIX = `.${SITES_DOMAIN}`;
 const SELF_REVIEW = /^apis\/auth(entic|oriz)ation\.k8s\.io\/v1\/selfsubject(access|rules)?reviews$/;

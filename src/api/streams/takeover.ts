@@ -7,9 +7,9 @@ import { type ServerOptions, WebSocketServer } from 'ws';
 import type { Clock } from '../../lib/clock.ts';
 import { type Exchange, observerOf } from '../http/exchange.ts';
 import { allowPauses, READER_PATIENCE_MS } from '../http/paused-readers.ts';
-import type { HttpRequest } from '../http/request.ts';
 import { warningValues } from '../http/respond.ts';
 import { badRequest } from '../status.ts';
+import type { HttpRequest } from '../types.ts';
 import { ClientWebSocket } from './websocket.ts';
 
 /** Largest message taken from a client; kubectl sends 32 KiB. */

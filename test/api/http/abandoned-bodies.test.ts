@@ -3,7 +3,8 @@
 import { once } from 'node:events';
 import { request } from 'node:https';
 import t, { type Test } from 'tap';
-import { bodyStreamOf, type HttpRequest } from '../../../src/api/http/request.ts';
+import { bodyStreamOf } from '../../../src/api/http/request.ts';
+import type { HttpRequest } from '../../../src/api/types.ts';
 import { VirtualClock } from '../../support/virtual-clock.ts';
 import { type Harness, startServer } from './harness.ts';
 import { http2Client } from './http2-client.ts';
