@@ -15,7 +15,7 @@ import { afterThisEvent } from '../lib/event-loop/turn-end.ts';
 import type { MeshStream } from '../mesh/types.ts';
 import type { LineageReport } from './lineage/lineage.ts';
 import { encodeLineage, encodeMessages, RAFT_PROTOCOL } from './message-codec.ts';
-import type { TransportComponents, TransportEvents, TransportOptions } from './transport.ts';
+import type { TransportComponents, TransportEvents, TransportOptions } from './transport-types.ts';
 
 type AppendResponse = Extract<Message, { type: 'append-response' }>;
 

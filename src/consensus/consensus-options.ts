@@ -13,7 +13,7 @@ import type { ProposalsOptions } from './proposals/proposals.ts';
 import type { SnapshotterOptions } from './snapshot/snapshotter.ts';
 import type { SnapshotTransferOptions } from './snapshot/transfer.ts';
 import type { Storage } from './storage.ts';
-import type { TransportOptions } from './transport.ts';
+import type { TransportOptions } from './transport-types.ts';
 import type { StateMachine } from './types.ts';
 import type { WitnessKeys } from './witness-boundary/cipher.ts';
 
