@@ -2,6 +2,7 @@
 
 import type { Node, Pod, ReplicaSet } from '../../../agents/common/kinds.ts';
 import type { NodeId } from '../../../raft/types.ts';
+import { leaseOf } from '../../../src/resources/core/pod/fencing-lease.ts';
 import type { Transaction } from '../../../src/store/types.ts';
 import type { AppliedStep } from '../checkers/applied.ts';
 import { Checkers, type CheckersComponents } from '../checkers/checkers.ts';
@@ -39,6 +40,8 @@ export class ClusterLaws extends Checkers {
   readonly #orders = new Map<string, { readonly atMs: number; readonly replicas: number }[]>();
   /** Since when each Node has been tainted as unreachable. */
   readonly #givenUpMs = new Map<string, number>();
+  /** Since when the fencing lease of a pod has been revoked, by uid. */
+  readonly #revokedMs = new Map<string, number>();
   #seen: number;
 
   constructor(components: CheckersComponents) {
@@ -141,6 +144,8 @@ export class ClusterLaws extends Checkers {
     const { uid = '', namespace, name } = after.metadata;
     const { nodeName } = after.spec;
     if (isMember(after)) this.#members.set(uid, `${namespace}/${name}`);
+    if (leaseOf(after)?.state !== 'Revoked') this.#revokedMs.delete(uid);
+    else if (!this.#revokedMs.has(uid)) this.#revokedMs.set(uid, this.#world.nowMs);
     const bound = this.bound.get(uid);
     if (bound !== undefined && nodeName !== bound) {
       const more = { ...facts, uid, bound, nodeName };
@@ -158,14 +163,23 @@ export class ClusterLaws extends Checkers {
   }
 
   /** A controller deleted a pod without grace, terminating or not. */
-  #removed({ metadata, spec }: Pod, facts: Facts): void {
+  #removed(pod: Pod, facts: Facts): void {
+    const { metadata, spec } = pod;
     const sinceMs = this.#givenUpMs.get(spec.nodeName ?? '');
     if (sinceMs === undefined || metadata.deletionTimestamp !== undefined) return;
     this.#world.count('pod evicted by force');
     const waitedMs = this.#world.nowMs - sinceMs;
-    if (waitedMs >= PATIENCE_MS) return;
+    if (waitedMs >= PATIENCE_MS || this.#hasLeaseRunOut(pod)) return;
     const more = { ...facts, node: spec.nodeName, waitedMs, patienceMs: PATIENCE_MS };
     this.fail('patience', 'a pod is evicted when its toleration has run out, not before', more);
+  }
+
+  /** Such a pod is evicted at once, also if its node has been back since the revocation. */
+  #hasLeaseRunOut(pod: Pod): boolean {
+    const lease = leaseOf(pod);
+    const sinceMs = this.#revokedMs.get(pod.metadata.uid ?? '');
+    if (lease === undefined || sinceMs === undefined) return false;
+    return this.#world.nowMs - sinceMs >= lease.seconds * 1_000;
   }
 
   #created(pod: Pod, facts: Facts): void {
