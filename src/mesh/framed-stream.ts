@@ -6,7 +6,6 @@
 
 import type { Stream } from '@libp2p/interface';
 import { SkeinError } from '../lib/errors.ts';
-import { atTurnEnd } from '../lib/event-loop/turn-end.ts';
 import { invariant } from '../lib/invariant.ts';
 import type { MeshLimits } from './limits.ts';
 import { MuxedStream } from './muxed-stream.ts';
@@ -94,7 +93,7 @@ export class FramedStream extends StreamBase {
     return this.#closed.signal;
   }
 
-  /** Bytes accepted by `send` that are not sent yet. */
+  /** Bytes accepted by `write` that are not sent yet. */
   get unsentBytes(): number {
     return this.#outgoingBytes + this.#stream.writeBufferLength;
   }
@@ -116,8 +115,7 @@ export class FramedStream extends StreamBase {
       // Responses to requests that arrived in one packet are sent in one packet, together with the
       // frames of the connection's other streams.
       this.#isBatching = true;
-      this.#stream.merger.hold();
-      atTurnEnd(this.#endBatch);
+      this.#stream.merger.addAtTurnEnd(this.#endBatch);
     }
     const { sendBytesMax } = this.#options.limits;
     const unsent = this.unsentBytes;
@@ -138,9 +136,11 @@ export class FramedStream extends StreamBase {
   async closeWrite(): Promise<void> {
     if (this.#isWriteClosed) return;
     this.#isWriteClosed = true;
-    this.#endBatch();
+    this.#flush();
     try {
       await this.#stream.close();
+      // The caller may end the connection next.
+      this.#stream.merger.flush();
     } catch (cause) {
       throw new SkeinError('stream-closed', `${this.protocol} to ${this.peer} broke`, { cause });
     }
@@ -168,10 +168,8 @@ export class FramedStream extends StreamBase {
   }
 
   readonly #endBatch = (): void => {
-    if (!this.#isBatching) return;
     this.#isBatching = false;
     this.#flush();
-    this.#stream.merger.release();
   };
 
   #flush(): void {

@@ -20,7 +20,7 @@ import {
 
 /** What the streams of one connection share. */
 export type StreamConnection = {
-  readonly merger: Pick<FrameMerger, 'hold' | 'release'>;
+  readonly merger: Pick<FrameMerger, 'addAtTurnEnd' | 'flush'>;
   /** The widest that a receive window may grow. */
   readonly windowBytesMax: number;
   send(frame: YamuxFrame): void;

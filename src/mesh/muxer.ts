@@ -145,14 +145,12 @@ export class Muxer extends AbstractStreamMuxer<MuxedStream> {
 
   #receive(bytes: Uint8Array): void {
     // All that these frames cause at once leaves in one message: replies, grants, answers to pings.
-    this.#merger.hold();
     try {
-      this.#input.push(bytes);
+      this.#merger.collect(() => this.#input.push(bytes));
     } catch (error) {
       this.abort(error as Error);
       this.#encrypted.abort(error as Error);
     }
-    this.#merger.release();
   }
 
   #onFrame(frame: YamuxFrame): void {

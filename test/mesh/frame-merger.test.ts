@@ -28,17 +28,26 @@ t.test('frames: those of one turn are merged, in order', async (t) => {
   t.strictSame(written, ['ab']);
 });
 
-t.test('frames: held ones are written by the last release', async (t) => {
+t.test('frames: the batches of a turn take earlier frames along, in one write', async (t) => {
   const { merger, send, written } = connect();
-  merger.hold();
-  merger.hold();
-  send(1, 'a');
-  merger.release();
+  merger.addAtTurnEnd(() => send(1, 'b'));
+  merger.collect(() => send(5, 'a'));
+  merger.addAtTurnEnd(() => send(3, 'c'));
   await Promise.resolve();
-  send(3, 'b');
   t.strictSame(written, []);
-  merger.release();
-  t.strictSame(written, ['ab']);
+  await turn();
+  merger.collect(() => send(5, 'd'));
+  t.strictSame(written, ['abc', 'd']);
+});
+
+t.test('frames: a batch for the next turn does not hold back those of this turn', async (t) => {
+  const { merger, send, written } = connect();
+  merger.addAtTurnEnd(() => {
+    send(1, 'a');
+    merger.addAtTurnEnd(() => send(3, 'b'));
+  });
+  await turn();
+  t.strictSame(written, ['a']);
 });
 
 t.test('turn end: an action that throws does not stop the others', async (t) => {
