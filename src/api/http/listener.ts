@@ -23,7 +23,7 @@ import { Http2Connections } from './http2.ts';
 import { refuseConnection } from './malformed-requests.ts';
 import { byServerName, type CertificateFor } from './named-certificates.ts';
 import { endPause, UNACKNOWLEDGED_MS } from './paused-readers.ts';
-import { bodyStreamOf } from './request.ts';
+import { bodyStreamOf, isStillSending } from './request.ts';
 
 export type ListenerOptions = {
   /** Default all addresses. */
@@ -136,6 +136,7 @@ export function createListener(
       response.destroy();
     }
     discardUpload(request);
+    if (isStillSending(request)) disconnectLater(request, clock, requestTimeoutMs);
   };
   server.on('request', async (request, response) => {
     const id = ++lastId;
@@ -145,7 +146,6 @@ export function createListener(
     responses.set(id, response);
     await answer(request, response);
     responses.delete(id);
-    if (!request.complete) disconnectLater(request, clock, requestTimeoutMs);
     // A keep-alive connection would delay the server's shutdown, or keep a client that was shed.
     const maybeEnd = () => {
       if (closing || id <= lastShedId) socket.end();
@@ -300,9 +300,10 @@ function discardUpload(request: HttpRequest): void {
  * A client that still sends after its response may finish, so that it reads the response, but only
  * until a deadline.
  */
-function disconnectLater(request: IncomingMessage, clock: Clock, afterMs: number): void {
-  const timer = clock.after(afterMs, () => request.destroy());
-  request.once('close', () => timer.cancel());
+function disconnectLater(request: HttpRequest, clock: Clock, afterMs: number): void {
+  const body = bodyStreamOf(request);
+  const timer = clock.after(afterMs, () => isStillSending(request) && body.destroy());
+  body.once('close', () => timer.cancel());
 }
 
 function tlsOptions(tls: ListenerOptions['tls']) {

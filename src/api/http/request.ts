@@ -71,6 +71,15 @@ export function bodyStreamOf(request: HttpRequest): Readable {
   return request instanceof Http2Request ? request.stream : (request as IncomingMessage);
 }
 
+/** True if the client has neither sent the end of the body nor reset its HTTP/2 stream. */
+export function isStillSending(request: HttpRequest): boolean {
+  if (!(request instanceof Http2Request)) return !request.complete;
+  const { stream } = request;
+  // These spare most requests the native call for `state`.
+  if (stream.endAfterHeaders || stream.readableEnded || stream.closed) return false;
+  return stream.state.remoteClose === 0;
+}
+
 /** Calls `listener` when the body has been read whole; never for a body that was cut off. */
 export function onBodyEnd(request: HttpRequest, listener: () => void): void {
   if (!(request instanceof Http2Request)) bodyStreamOf(request).on('end', listener);

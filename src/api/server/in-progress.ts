@@ -144,6 +144,8 @@ export class RequestsInProgress {
     slot.controller.abort(error);
     // Work that ignores the signal must not leave the client without a response.
     sendStatus(response, toApiError(error).status);
+    // An HTTP/2 response does not close while the client's side of the stream is open.
+    abandonBody(request, error);
   }
 }
 

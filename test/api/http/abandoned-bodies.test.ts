@@ -5,6 +5,7 @@ import { request } from 'node:https';
 import t, { type Test } from 'tap';
 import { bodyStreamOf } from '../../../src/api/http/request.ts';
 import type { HttpRequest } from '../../../src/api/types.ts';
+import { until } from '../../support/until.ts';
 import { VirtualClock } from '../../support/virtual-clock.ts';
 import { type Harness, startServer } from './harness.ts';
 import { http2Client } from './http2-client.ts';
@@ -68,14 +69,29 @@ for (const [protocol, send] of Object.entries(SENDERS)) {
     });
   }
 
-  t.test(`bodies: ${protocol}, a sender stalls until the deadline, then leaves`, async (t) => {
+  t.test(`bodies: ${protocol}, a sender stalls beyond the deadline`, async (t) => {
     const { api, clock, arrived, status, hasRoom } = await start(t, async () => undefined);
     const leave = send(api, '{');
     await arrived;
     t.equal(await status(), 429);
     clock.advance(TIMEOUT_MS);
-    await status();
-    leave();
     await t.resolves(hasRoom());
+    leave();
   });
 }
+
+t.test('bodies: HTTP/2, a stream that stays open after its response is reset later', async (t) => {
+  const { api, clock } = await start(t, async () => undefined);
+  const { session } = http2Client(api.url, identityOf(api));
+  t.teardown(() => session.destroy());
+  const tooLarge = { ...HEADERS, 'content-length': String(4 * 1024 * 1024) };
+  const stream = session.request({ ...tooLarge, ':method': 'POST', ':path': PATH });
+  stream.write('{');
+  const [headers] = await once(stream.resume(), 'response');
+  t.equal(headers[':status'], 413);
+  clock.advance(TIMEOUT_MS - 1);
+  await new Promise((resolve) => session.ping(resolve));
+  t.notOk(stream.closed, 'the client may finish sending');
+  clock.advance(1);
+  await t.resolves(until(() => stream.closed));
+});

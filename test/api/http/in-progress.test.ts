@@ -46,8 +46,10 @@ t.test('in progress: requests share one timer, and each gets its whole time', as
   clock.advance(300);
   t.same(reasonsOf(second), ['deadline-exceeded']);
   t.equal(clock.msToNext(), undefined, 'an idle server has no timer');
-  const later = begin();
-  clock.advance(1000);
+  const [later, shortened] = [begin(), begin(10)];
+  clock.advance(10);
+  t.same(reasonsOf(later, shortened), [undefined, 'deadline-exceeded']);
+  clock.advance(990);
   t.same(reasonsOf(later), ['deadline-exceeded']);
 });
 
