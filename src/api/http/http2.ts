@@ -10,7 +10,6 @@ import {
   type ServerHttp2Session,
   type ServerHttp2Stream,
 } from 'node:http2';
-import { Duplex } from 'node:stream';
 import type { TLSSocket } from 'node:tls';
 import { type Clock, systemClock, type Timer } from '../../lib/clock.ts';
 import type { LogRefusal } from '../refusal-log.ts';
@@ -178,11 +177,12 @@ function destroyIfClosed(this: ServerHttp2Stream): void {
  * If a request's body has been read, Node destroys the stream while the last write of the response
  * is still pending. When that write completes, Node creates an error that nobody receives, unless
  * the stream has an error already. Its stack trace would cost more than parsing a small body.
+ * A test in `http2-leaks.test.ts` fails if Node ceases to behave like this.
  */
 function destroyStream(this: ServerHttp2Stream, error?: Error): ServerHttp2Stream {
   const isWriting = this.closed && this.writableLength > 0;
-  Duplex.prototype.destroy.call(this, error ?? (isWriting ? CLOSED_WHILE_WRITING : undefined));
-  return this;
+  const { destroy }: ServerHttp2Stream = Object.getPrototypeOf(this);
+  return destroy.call(this, error ?? (isWriting ? CLOSED_WHILE_WRITING : undefined));
 }
 
 function ignore(): void {}

@@ -3,12 +3,21 @@
 import { subscribe, unsubscribe } from 'node:diagnostics_channel';
 import { once } from 'node:events';
 import type { ServerResponse } from 'node:http';
-import { type ClientHttp2Session, connect, constants, type ServerHttp2Stream } from 'node:http2';
+import {
+  type ClientHttp2Session,
+  connect,
+  constants,
+  type Http2ServerResponse,
+  type ServerHttp2Stream,
+} from 'node:http2';
 import { type AddressInfo, createServer } from 'node:net';
+import { text } from 'node:stream/consumers';
 import type { TLSSocket } from 'node:tls';
 import t, { type Test } from 'tap';
+import { readBody } from '../../../src/api/http/body.ts';
 import { Http2Connections } from '../../../src/api/http/http2.ts';
 import { PROTOBUF } from '../../../src/api/http/negotiate.ts';
+import { sendText } from '../../../src/api/http/respond.ts';
 import { until } from '../../support/until.ts';
 import { VirtualClock } from '../../support/virtual-clock.ts';
 import { startServer } from './harness.ts';
@@ -154,4 +163,24 @@ t.test('http2: a connection that was in use at its first timeout closes when idl
   t.notOk(session.closed, 'the idle time counts from the end of the last stream');
   clock.advance(1);
   await t.resolves(until(() => session.destroyed));
+});
+
+// If this fails with a new version of Node, `destroyStream` in http2.ts may have lost its purpose.
+t.test('http2: Node creates no error for a write that has been answered', async (t) => {
+  const errors: Promise<unknown>[] = [];
+  const session = await connectTo(t, async (response) => {
+    await readBody(response.req);
+    sendText(response, 201, 'created');
+    const { stream } = response as unknown as Http2ServerResponse;
+    // This callback gets the error that Node otherwise creates for nobody.
+    errors.push(new Promise((resolve) => stream.end(resolve)));
+  });
+  for (let count = 0; count < 2; count++) {
+    const stream = session.request({ ':method': 'POST', ':path': '/write' }).end('body');
+    t.equal(await text(stream), 'created');
+    t.equal(stream.rstCode, constants.NGHTTP2_NO_ERROR);
+  }
+  const [first, second] = await Promise.all(errors);
+  t.type(first, Error);
+  t.equal(first, second);
 });
