@@ -15,6 +15,7 @@ import { type Clock, systemClock, type Timer } from '../../lib/clock.ts';
 import type { LogRefusal } from '../refusal-log.ts';
 import type { HttpRequest } from '../types.ts';
 import { HEAD_BYTES_MAX, HEADERS_MAX } from './head-limits.ts';
+import { READER_PATIENCE_MS } from './paused-readers.ts';
 import { Http2Request } from './request.ts';
 
 export type Http2Options = {
@@ -85,7 +86,7 @@ export class Http2Connections {
       },
     });
     const { remoteAddress } = socket;
-    const idleWatch = new IdleWatch(session, clock, idleMs);
+    const idleWatch = new IdleWatch({ session, socket, clock }, idleMs);
     let abandonedBytes = 0;
     function onStreamClose(this: ServerHttp2Stream): void {
       idleWatch.onStreamClose();
@@ -127,20 +128,28 @@ export class Http2Connections {
   }
 }
 
+type IdleWatchComponents = {
+  readonly session: ServerHttp2Session;
+  readonly socket: TLSSocket;
+  readonly clock: Clock;
+};
+
 /**
  * Closes a connection that has had no stream for `idleMs`. Node's own timeout of a session would
  * move its timer at every read and write, five times for each request.
  */
 class IdleWatch {
   readonly #session: ServerHttp2Session;
+  readonly #socket: TLSSocket;
   readonly #clock: Clock;
   readonly #idleMs: number;
   #streams = 0;
   #lastUsedMs: number;
   #timer: Timer;
 
-  constructor(session: ServerHttp2Session, clock: Clock, idleMs: number) {
+  constructor({ session, socket, clock }: IdleWatchComponents, idleMs: number) {
     this.#session = session;
+    this.#socket = socket;
     this.#clock = clock;
     this.#idleMs = idleMs;
     this.#lastUsedMs = clock.monotonicMs();
@@ -158,9 +167,18 @@ class IdleWatch {
 
   readonly #check = (): void => {
     const unusedMs = this.#streams > 0 ? 0 : this.#clock.monotonicMs() - this.#lastUsedMs;
-    if (unusedMs >= this.#idleMs) this.#session.close();
+    if (unusedMs >= this.#idleMs) this.#close();
     else this.#timer = this.#clock.after(this.#idleMs - unusedMs, this.#check);
   };
+
+  /**
+   * Node closes a session only after its data has been sent and the client has closed, too. It can
+   * miss that the client has reset the connection during a write, and would then wait forever.
+   */
+  #close(): void {
+    this.#timer = this.#clock.after(READER_PATIENCE_MS, () => this.#socket.destroy());
+    this.#session.close();
+  }
 }
 
 /**

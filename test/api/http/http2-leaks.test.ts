@@ -10,13 +10,14 @@ import {
   type Http2ServerResponse,
   type ServerHttp2Stream,
 } from 'node:http2';
-import { type AddressInfo, createServer } from 'node:net';
+import { type AddressInfo, createConnection, createServer } from 'node:net';
 import { text } from 'node:stream/consumers';
 import type { TLSSocket } from 'node:tls';
 import t, { type Test } from 'tap';
 import { readBody } from '../../../src/api/http/body.ts';
 import { Http2Connections } from '../../../src/api/http/http2.ts';
 import { PROTOBUF } from '../../../src/api/http/negotiate.ts';
+import { READER_PATIENCE_MS } from '../../../src/api/http/paused-readers.ts';
 import { sendText } from '../../../src/api/http/respond.ts';
 import { until } from '../../support/until.ts';
 import { VirtualClock } from '../../support/virtual-clock.ts';
@@ -163,6 +164,33 @@ t.test('http2: a connection that was in use at its first timeout closes when idl
   t.notOk(session.closed, 'the idle time counts from the end of the last stream');
   clock.advance(1);
   await t.resolves(until(() => session.destroyed));
+});
+
+t.test('http2: an idle connection that does not finish closing is destroyed', async (t) => {
+  const clock = new VirtualClock();
+  const options = {
+    idleMs: IDLE_MS,
+    clock,
+    logRefusal: () => undefined,
+    onRequest: () => undefined,
+  };
+  const listener = createServer();
+  await once(listener.listen(0, '127.0.0.1'), 'listening');
+  const { port } = listener.address() as AddressInfo;
+  const client = createConnection({ host: '127.0.0.1', port, allowHalfOpen: true }).resume();
+  t.teardown(() => {
+    client.destroy();
+    listener.close();
+  });
+  const [socket] = await once(listener, 'connection');
+  new Http2Connections(options).serve(socket);
+  await once(client, 'data');
+  clock.advance(IDLE_MS);
+  await once(client, 'end');
+  clock.advance(READER_PATIENCE_MS - 1);
+  t.notOk(socket.destroyed, 'a paused client may still read the end of a log');
+  clock.advance(1);
+  t.ok(socket.destroyed);
 });
 
 // If this fails with a new version of Node, `destroyStream` in http2.ts may have lost its purpose.
