@@ -23,7 +23,7 @@ export async function startHost(t: Test) {
   return host;
 }
 
-/** Both ends of a connection in memory after Noise's handshake: ours in `role`, and the library's. */
+/** Both ends of a secured connection in memory: ours in `role`, and the library's. */
 export async function encryptedPair(t: Test, role: Role = 'responder') {
   const { components } = (await startHost(t)).services.parts;
   const [encrypter, plain] = [noise({ crypto: NOISE_CRYPTO })(components), noise()(components)];
