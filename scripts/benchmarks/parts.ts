@@ -110,7 +110,7 @@ async function api(): Promise<Row[]> {
   const rows: Row[] = [];
   const add = (more: readonly Row[]) => {
     rows.push(...more);
-    for (const { what, measured, goal } of more) console.log(`${what}: ${measured} (${goal})`);
+    for (const { what, measured } of more) console.log(`${what}: ${measured}`);
   };
   const goals = { create: 4000, get: 8000, list: 600 };
   add(await onBenchLab('bench1', 1, (lab) => benchApi(lab, 'one node', goals)));
