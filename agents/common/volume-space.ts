@@ -14,6 +14,8 @@ export type VolumeSpace = {
   readonly metered?: true;
   /** The node's copies can serve a primary that sends no flushes. Nodes of release 0.4.0 cannot. */
   readonly writesThrough?: true;
+  /** The node's copies answer parallel writes without delay. Those of release 0.5.0 may not. */
+  readonly repliesAtOnce?: true;
 };
 
 /** Its value is a VolumeSpace in JSON. */
@@ -23,13 +25,14 @@ export const VOLUME_SPACE = 'skein.io/volume-space';
 export function volumeSpaceOf({ metadata }: Pick<Node, 'metadata'>): VolumeSpace | undefined {
   try {
     const text = metadata.annotations?.[VOLUME_SPACE] ?? '{}';
-    const { freeBytes, lacks, metered, writesThrough } = JSON.parse(text);
+    const { freeBytes, lacks, metered, writesThrough, repliesAtOnce } = JSON.parse(text);
     if (!Number.isSafeInteger(freeBytes)) return undefined;
     return {
       freeBytes,
       ...(typeof lacks === 'string' && { lacks }),
       ...(metered === true && { metered }),
       ...(writesThrough === true && { writesThrough }),
+      ...(repliesAtOnce === true && { repliesAtOnce }),
     };
   } catch {
     return undefined;

@@ -41,6 +41,7 @@ export const OWN_CONNECTIONS: Readonly<Record<string, string>> = {
   'src/features/fleet/cluster/services/flows/tcp.ts': PODS,
   'src/features/fleet/wiring/forwarder.ts': NODES,
   'src/features/volumes/node/link-monitor.ts': NODES,
+  'src/features/volumes/node/nbd-main.ts': MACHINE,
   'src/features/volumes/node/qmp.ts': MACHINE,
   'src/lab/chaos/api-client.ts': NODES,
   'src/lab/programs.ts': MACHINE,

@@ -17,7 +17,7 @@ import {
   mountFileSystem,
 } from '../../agents/node/volumes/file-system.ts';
 import { emptyNode } from '../../src/features/volumes/node/block-graph.ts';
-import { Device } from '../../src/features/volumes/node/device.ts';
+import { LoopDevice } from '../../src/features/volumes/node/loop-device.ts';
 import { stopVolumes } from '../../src/host/stop-volumes.ts';
 import { runCommand } from '../../src/lib/linux/command.ts';
 import { pointsWithin, readMounts } from '../../src/lib/linux/mounts.ts';
@@ -56,7 +56,7 @@ async function startSession(name: string) {
   ];
   await daemon.ensure({ ...STORAGE_DAEMON, args, once: true });
   await until(async () => (await mountsIn(device)).length > 0);
-  await new Device(device, volume.mountPoint).prepare();
+  await new LoopDevice(device).prepare();
   await mountFileSystem({ ...volume, image: device });
   await writeFile(`${volume.mountPoint}/data/file`, 'written');
   return { volume, daemon };

@@ -20,7 +20,7 @@ import {
 } from './formats.ts';
 
 export type FileSystem = {
-  /** The file that holds the file system's blocks. */
+  /** The file that holds the file system's blocks, or a block device. */
   readonly image: string;
   readonly mountPoint: string;
   readonly fsType: FileSystemType;
@@ -51,8 +51,9 @@ const MOUNT_OPTIONS = { xfs: 'nodev,nouuid', ext4: 'nodev,errors=remount-ro' } a
 
 /**
  * Mounts an image. Arguments: image, mount point, type, options, and "grow" or not.
+ * - An image that is a block device is mounted as it is. Any other gets a loop device.
  * - The script may outlive the node's process, and a second mount of the image would destroy it. So
- *   it takes a lock, and fails if a loop device already has the image.
+ *   it takes a lock, and fails if the image is already in use.
  * - It detaches the loop device while holding it open, which makes the kernel free the device when
  *   its last user is gone.
  * - Pods get the subdirectory `data`, so that they do not see lost+found.
@@ -61,14 +62,18 @@ const MOUNT_SCRIPT = `
 set -e
 exec 8< "$(dirname "$2")"
 flock 8
-if grep -qsxF "$(realpath "$1")" /sys/block/loop*/loop/backing_file; then
+if grep -qsxF "$(realpath "$1")" /sys/block/loop*/loop/backing_file ||
+  cut -d ' ' -f 1 /proc/self/mounts | grep -qxF "$1"; then
   echo "$1 is still in use by an earlier mount" >&2
   exit 1
 fi
-device=$(losetup --find --show --sector-size 4096 "$1")
-exec 9< $device
-losetup --detach $device
-losetup --direct-io=on $device 2> /dev/null || true
+device=$1
+if [ ! -b "$1" ]; then
+  device=$(losetup --find --show --sector-size 4096 "$1")
+  exec 9< $device
+  losetup --detach $device
+  losetup --direct-io=on $device 2> /dev/null || true
+fi
 capabilities=0x$(sed -n 's/^CapEff:.//p' /proc/self/status)
 if [ $3 = ext4 ] && [ $5 = grow ] && [ $((capabilities >> ${CAP_SYS_RESOURCE} & 1)) = 0 ]; then
   e2fsck -f -p $device >&2 || [ $? = 1 ]
@@ -120,7 +125,7 @@ export async function checkMountable(fsType: FileSystemType): Promise<void> {
   await runScript(`mount ${fsType} on this kernel`, script, [fsType]);
 }
 
-/** The loop device that is mounted at `mountPoint`, such as /dev/loop3. It reads only the mount table. */
+/** The device that is mounted at `mountPoint`, such as /dev/loop3. It reads only the mount table. */
 export async function deviceAt(mountPoint: string): Promise<string | undefined> {
   return (await readMounts()).find(({ point }) => point === mountPoint)?.source;
 }
@@ -160,8 +165,10 @@ export async function mountFileSystem(
 export async function growFileSystem(fileSystem: FileSystem, sizeBytes: number): Promise<void> {
   const { image, mountPoint, fsType } = fileSystem;
   const script = `set -e
-    file_call statx "$1"
-    losetup --set-capacity "$2"
+    if [ ! -b "$1" ]; then
+      file_call statx "$1"
+      losetup --set-capacity "$2"
+    fi
     [ $(blockdev --getsize64 "$2") -ge $4 ] || { echo "$2 has not grown" >&2; exit 1; }
     ${fsType === 'xfs' ? 'xfs_growfs "$3"' : 'resize2fs "$2"'}
     file_call syncfs "$3"`;

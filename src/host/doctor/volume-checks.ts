@@ -4,6 +4,7 @@
  */
 
 import { open } from 'node:fs/promises';
+import { whyNoNbd } from '../../../agents/node/common/kernel-nbd.ts';
 import {
   missingPrerequisites,
   STORAGE_DAEMON,
@@ -14,6 +15,8 @@ import { messageOf } from '../../lib/errors.ts';
 import { packageName } from '../../lib/linux/packages.ts';
 import { type Finding, isRoot, notTried, orElse, warning } from './finding.ts';
 import { tryProgram } from './try-program.ts';
+
+const ALL_WORK = 'the programs and devices for replicated volumes work';
 
 /** Opening a device loads its module, and changes nothing else. */
 export async function checkVolumes(): Promise<Finding[]> {
@@ -30,9 +33,17 @@ export async function checkVolumes(): Promise<Finding[]> {
     ...(isRoot() ? Object.entries(VOLUME_DEVICES).map(whyNotOpened) : []),
   ]);
   const findings = evaluateVolumeSupport([...missingPrerequisites(), ...problems.flat()]);
-  if (isRoot()) return findings;
+  if (isRoot())
+    return findings.every(({ level }) => level === 'ok') ? [await describeDevice()] : findings;
   const untried = notTried(Object.keys(VOLUME_DEVICES).join(' and '));
   return [...findings.filter(({ level }) => level !== 'ok'), untried];
+}
+
+/** Both kinds of device work, so neither is worth a warning. */
+async function describeDevice(): Promise<Finding> {
+  const why = await whyNoNbd('look');
+  const device = why === undefined ? 'with NBD devices' : `with the slower loop devices: ${why}`;
+  return { level: 'ok', detail: `${ALL_WORK}, ${device}` };
 }
 
 /**
@@ -57,5 +68,5 @@ export function evaluateVolumeSupport(missing: readonly string[]): Finding[] {
     const [, problem, remedy = ''] = /^(.*): (.*)$/s.exec(text) ?? [];
     return warning(`${problem}, so this node cannot hold replicated volumes`, remedy);
   });
-  return orElse(findings, 'the programs and devices for replicated volumes work');
+  return orElse(findings, ALL_WORK);
 }

@@ -60,7 +60,7 @@ export class NetlinkSocket {
 
   /** Sends one request and yields the parts of its response until the last. */
   *ask(type: number, flags: number, payload: Buffer): Generator<readonly NetlinkMessage[], void> {
-    const request = netlinkMessage(type, flags | NLM_F_REQUEST, payload);
+    const request = netlinkMessage(type, flags, payload);
     if (Number(calls?.send(this.#fd, request, request.length, 0)) !== request.length) {
       throw new SkeinError('network-failed', `the kernel takes no netlink message ${type}`);
     }
@@ -84,12 +84,12 @@ export class NetlinkSocket {
 
 const errorOf = ({ payload }: NetlinkMessage): number => -payload.readInt32LE(0);
 
-/** Encodes a message with its header. */
-function netlinkMessage(type: number, flags: number, payload: Buffer): Buffer {
+/** Encodes a request with its header. */
+export function netlinkMessage(type: number, flags: number, payload: Buffer): Buffer {
   const header = Buffer.alloc(HEADER_BYTES);
   header.writeUInt32LE(HEADER_BYTES + payload.length, 0);
   header.writeUInt16LE(type, 4);
-  header.writeUInt16LE(flags, 6);
+  header.writeUInt16LE(flags | NLM_F_REQUEST, 6);
   return Buffer.concat([header, payload]);
 }
 

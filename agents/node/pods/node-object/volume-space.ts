@@ -78,6 +78,7 @@ export class VolumeSpaceReporter implements VolumeDisk {
       ...(lacks && { lacks }),
       ...(this.#sources.isMetered && { metered: true }),
       writesThrough: true,
+      repliesAtOnce: true,
     };
   }
 }

@@ -22,7 +22,7 @@ type PodVolume = { readonly podUid: string; readonly volume: string };
 
 /**
  * The mount that a pod was given. The device tells a dead mount from its successor: a container
- * that holds the dead mount keeps its loop device in use, so the next mount gets another device.
+ * that holds the dead mount keeps its block device in use, so the next mount gets another device.
  */
 type Given = { readonly path: string; readonly device: string };
 

@@ -16,10 +16,8 @@ export type Connection = {
 export const EXPORT_USES = ['live', 'catch-up', 'write-through'] as const;
 export type ExportUse = (typeof EXPORT_USES)[number];
 
-/**
- * The block node directly under the FUSE export. A new graph is installed by replacing its child.
- */
-const TOP = 'top';
+/** The block node that the device writes to. A new graph is installed by replacing its child. */
+export const TOP = 'top';
 export const DIGESTS_EXPORT = 'digests';
 /** The prefix of the export with a scrub's digests. The id of the scrub run follows it. */
 export const SCRUB_EXPORT = 'scrub-';
@@ -70,7 +68,7 @@ export function fuseExport(mountpoint: string, qemuVersion: number): DaemonOptio
 /**
  * A block node without data, which is the child of `top` when a session starts. It answers every
  * form of fallocate(2) with ENOSYS, and with `refusesFlush` also the first flush. That makes the
- * kernel stop sending these requests (see device.ts). QEMU's own flush, when it replaces this node,
+ * kernel stop sending these requests (see loop-device.ts). QEMU's own flush, when it replaces this node,
  * succeeds.
  */
 export function emptyNode(name: string, size: number, refusesFlush = false): object {

@@ -7,6 +7,7 @@ import { CHUNK_BYTES } from './digest-format.ts';
 import type { Chunks } from './digests.ts';
 import { AS_USER } from './run-files.ts';
 import type { StorageDaemon } from './storage-daemon.ts';
+import { ORDER_JOB } from './write-order.ts';
 
 export type Backup = {
   /** Names of block nodes. */
@@ -31,7 +32,7 @@ type BlockNode = {
 };
 
 /** Where a session's own NBD server listens, below its directory. */
-export const MARKS_SOCKET = 'sockets/marks';
+export const SERVER_SOCKET = 'sockets/marks';
 const BITMAP = 'marked';
 /**
  * The bitmap of the chunks written since a scrub began. It is kept across jobs, and is deleted with
@@ -68,7 +69,7 @@ export async function runBackup(daemon: StorageDaemon, job: Backup): Promise<str
     'x-perf': { 'max-workers': 2, 'max-chunk': 1024 * 1024 },
   });
   for (;;) {
-    const [state] = await daemon.execute<Job[]>('query-jobs');
+    const state = await copyingJob(daemon);
     if (state === undefined) throw new Error('the job has vanished');
     if (state.status === 'concluded') return state.error;
     job.onProgress?.(Math.floor((100 * state['current-progress']) / (state['total-progress'] + 1)));
@@ -95,7 +96,7 @@ export async function markChunks(
   await addBitmap(daemon, marks);
   await daemon.execute('block-export-add', nbdExport(marks, marks));
   const script = `setpriv ${AS_USER.join(' ')} qemu-io -f raw "$1" < "$2" > /dev/null`;
-  const url = `nbd+unix:///${marks}?socket=${directory}/${MARKS_SOCKET}`;
+  const url = `nbd+unix:///${marks}?socket=${directory}/${SERVER_SOCKET}`;
   await runScript('mark chunks', script, [url, commands]);
   const bitmaps = [{ node: marks, name: BITMAP }];
   await daemon.execute('block-dirty-bitmap-merge', { node: source, target: BITMAP, bitmaps });
@@ -145,7 +146,7 @@ export async function endJob(
   limitMs: number = END_JOB_MS_MAX,
 ): Promise<void> {
   for (let waitedMs = 0; ; waitedMs += POLL_MS) {
-    const [job] = await daemon.execute<Job[]>('query-jobs');
+    const job = await copyingJob(daemon);
     if (job === undefined) return;
     const { id, status } = job;
     if (status === 'concluded') return daemon.execute('job-dismiss', { id });
@@ -176,6 +177,11 @@ export async function tidy(daemon: StorageDaemon, graph: string): Promise<void> 
     if (name === graph || !ADDED_NODE.test(name)) continue;
     await daemon.execute('blockdev-del', { 'node-name': name });
   }
+}
+
+/** The job that copies data, if there is one. */
+async function copyingJob(daemon: Pick<StorageDaemon, 'execute'>): Promise<Job | undefined> {
+  return (await daemon.execute<Job[]>('query-jobs')).find(({ id }) => id !== ORDER_JOB);
 }
 
 function blockNodes(daemon: StorageDaemon): Promise<readonly BlockNode[]> {

@@ -1,10 +1,9 @@
 /**
- * The kernel's side of a session: the FUSE file, its loop device, and the mount. Only subprocesses
- * access them, never the Skein process itself.
+ * The kernel's side of a session: a block device, and the file system that is mounted on it. Only
+ * subprocesses access them, never the Skein process itself.
  */
 
-import { readdirSync, readFileSync } from 'node:fs';
-import { setTimeout as delay } from 'node:timers/promises';
+import { readFileSync } from 'node:fs';
 import { runScript, scriptOutput } from '../../../../agents/node/common/disk-script.ts';
 import { growFileSystem, mountFileSystem } from '../../../../agents/node/volumes/file-system.ts';
 import { readMounts } from '../../../lib/linux/mounts.ts';
@@ -14,81 +13,77 @@ import type {
   VolumeSpec,
 } from '../../../resources/storage/replicated/replicated-volume.ts';
 import { type Owner, writeGeneration } from './generation-block.ts';
+import type { DaemonOptions, StorageDaemon } from './storage-daemon.ts';
 
-/** Counts of the device's I/O requests: in flight, completed, and completed writes. */
+/** Counts of the device's I/O requests. */
 export type Activity = {
   readonly inFlight: number;
+  /** The requests in flight are stalled if this count does not change. */
   readonly completed: number;
   readonly writes: number;
 };
 
-const RELEASE_POLL_MS = 50;
-const RELEASE_POLLS_MAX = 400;
+export type DeviceStart = {
+  readonly daemon: StorageDaemon;
+  /** The daemon's options that do not depend on the kind of device. */
+  readonly options: DaemonOptions;
+  /** The name for the block node without data that the daemon serves at first. */
+  readonly empty: string;
+  readonly sizeBytes: number;
+  readonly writesThrough: boolean;
+};
 
-/**
- * Works around two bugs in the FUSE export of QEMU 7.2, each of which corrupts data:
- * - The export reads the next request into the buffer of a write that is still running. So the
- *   script limits the kernel to one request at a time.
- * - The export ignores hole punching, which a loop device uses to zero blocks. So the script
- *   provokes one ENOSYS. The kernel then never sends fallocate again, and writes zeros instead.
- *
- * fusectl names a connection by its minor device number. In the number from stat(2), the bits of
- * the minor lie on both sides of the major.
- */
-const PREPARE_SCRIPT = `
-set -e
-device=$(stat -c %d "$1")
-connection=$(( (device & 0xff) | ((device >> 12) & 0xfff00) ))
-mkdir "$1.control"
-mount -t fusectl fusectl "$1.control"
-ln -s "$1.control/$connection/waiting" "$1.waiting"
-echo 1 > "$1.control/$connection/max_background"
-if fallocate --punch-hole -l 4096 "$1" 2> /dev/null; then
-  echo 'fallocate cannot be turned off' >&2
-  exit 1
-fi`;
+/** How the kernel's requests reach the session's daemon: `loop-device.ts` or `nbd-device.ts`. */
+export type BlockDevice = {
+  /** Starts the daemon, and connects the kernel to it. */
+  start(start: DeviceStart): Promise<void>;
+  /** The kernel's name, such as loop3 or nbd0. Undefined while there is no device. */
+  name(): string | undefined;
+  /** Resolves with the file or device that has the volume's blocks, at the size of the graph. */
+  expose(): Promise<string>;
+  /** Never blocks. `isWriting` tells that the session itself is waiting for a write or a flush. */
+  activity(isWriting: boolean): Activity;
+  /** True if the kernel's connection has broken, although the daemon may be running. */
+  isCutOff(): boolean;
+  /**
+   * Resolves when the kernel has released the file system and everything is flushed. Rejects if a
+   * request may have been lost, or if the file system is still in use after RELEASE_MS_MAX.
+   */
+  release(signal: AbortSignal): Promise<void>;
+  /** Removes what is left once the daemon has ended. All requests fail from then on. */
+  remove(): Promise<void>;
+};
 
-/**
- * Provokes ENOSYS for one fsync. The kernel then sends no further fsync to the FUSE daemon, and
- * reports success for each. The script writes first, because QEMU flushes only after a write.
- */
-const END_FLUSHES_SCRIPT =
-  'dd if=/dev/zero of="$1" bs=4096 count=1 oflag=direct conv=notrunc,fsync';
+export const RELEASE_MS_MAX = 20_000;
 
 export class Device {
-  /** The FUSE file. Its path is unique to the session, and so identifies the loop device. */
-  readonly file: string;
+  readonly block: BlockDevice;
   readonly mountPoint: string;
-  #loop: string | undefined;
+  #generationsInFlight = 0;
 
-  constructor(file: string, mountPoint: string) {
-    this.file = file;
+  constructor(block: BlockDevice, mountPoint: string) {
+    this.block = block;
     this.mountPoint = mountPoint;
+  }
+
+  /** Such as /dev/loop3 or /dev/nbd0. */
+  get path(): string {
+    return `/dev/${this.block.name()}`;
   }
 
   async isMounted(): Promise<boolean> {
     const last = (await readMounts()).findLast(({ point }) => point === this.mountPoint);
-    return last?.source === `/dev/${this.#findLoop()}`;
+    return last?.source === this.path;
   }
 
-  /**
-   * Reads the request counters without blocking. Requests in flight are taken from FUSE, because
-   * older kernels omit flushes from the statistics of a loop device.
-   */
   activity(): Activity {
-    const fields = readText(`/sys/block/${this.#findLoop()}/stat`).split(/\s+/).map(Number);
-    const [reads = 0, , , , writes = 0] = fields;
-    return {
-      inFlight: Number(readText(`${this.file}.waiting`)),
-      completed: reads + writes,
-      writes,
-    };
+    return this.block.activity(this.#generationsInFlight > 0);
   }
 
   /** True if the file system is mounted, but has turned read-only or shut down after an error. */
   async hasFailed(): Promise<boolean> {
     if (!(await this.isMounted())) return false;
-    const ext4Options = readText(`/proc/fs/ext4/${this.#findLoop()}/options`);
+    const ext4Options = readText(`/proc/fs/ext4/${this.block.name()}/options`);
     if (ext4Options !== '') return /^(ro|emergency_ro|shutdown)$/m.test(ext4Options);
     // XFS shows a shutdown only by failing every call.
     const script = '[ -d "$1" ] && [ -w "$1" ] || echo failed';
@@ -96,23 +91,14 @@ export class Device {
     return output !== '' && (await this.isMounted());
   }
 
-  writeGeneration(owner: Owner, generation: Generation): Promise<PlacedGeneration> {
-    const place = { mountPoint: this.mountPoint, device: `/dev/${this.#findLoop()}` };
-    return writeGeneration({ ...owner, ...place }, generation);
-  }
-
-  /** Runs PREPARE_SCRIPT. Call it only while the daemon serves its `emptyNode`. */
-  prepare(): Promise<void> {
-    return runScript('set up FUSE', PREPARE_SCRIPT, [this.file]);
-  }
-
-  /**
-   * Permanently stops the kernel from sending flushes to this device. Call it only while the daemon
-   * serves an `emptyNode` that refuses one flush, and before `prepare`. QEMU 7.2 flushes when
-   * `prepare` closes the file after its fallocate, which would use up the one refusal.
-   */
-  endFlushes(): Promise<void> {
-    return runScript('set up FUSE', END_FLUSHES_SCRIPT, [this.file]);
+  async writeGeneration(owner: Owner, generation: Generation): Promise<PlacedGeneration> {
+    const place = { mountPoint: this.mountPoint, device: this.path };
+    this.#generationsInFlight++;
+    try {
+      return await writeGeneration({ ...owner, ...place }, generation);
+    } finally {
+      this.#generationsInFlight--;
+    }
   }
 
   async mount(spec: VolumeSpec, mayBeSmaller: boolean): Promise<void> {
@@ -120,32 +106,26 @@ export class Device {
     const mountOptions = spec.mountOptions
       ?.flatMap((options) => options.split(','))
       .filter((option) => option !== 'ro');
-    const fileSystem = { ...spec, mountOptions, image: this.file, mountPoint: this.mountPoint };
-    await mountFileSystem(fileSystem, { mayBeSmaller });
+    const place = { image: await this.block.expose(), mountPoint: this.mountPoint };
+    await mountFileSystem({ ...spec, mountOptions, ...place }, { mayBeSmaller });
   }
 
-  grow({ fsType }: VolumeSpec, sizeBytes: number): Promise<void> {
-    return growFileSystem({ fsType, image: this.file, mountPoint: this.mountPoint }, sizeBytes);
+  async grow({ fsType }: VolumeSpec, sizeBytes: number): Promise<void> {
+    const image = await this.block.expose();
+    await growFileSystem({ fsType, image, mountPoint: this.mountPoint }, sizeBytes);
   }
 
-  /**
-   * Resolves when the kernel has released the file system and everything is flushed. Rejects if a
-   * process keeps the file system in use.
-   */
+  /** Resolves and rejects as `BlockDevice.release` does. */
   async unmount(signal: AbortSignal): Promise<void> {
     await this.#detachFileSystem();
-    for (let polls = 0; this.#findLoop() !== undefined; polls++) {
-      if (polls === RELEASE_POLLS_MAX) throw new Error('a process still uses the file system');
-      await delay(RELEASE_POLL_MS, undefined, { signal });
-    }
-    await runScript('flush', 'file_call fsync "$1"', [this.file]);
+    await this.block.release(signal);
   }
 
-  /** Removes the mounts of a daemon that has ended. */
+  /** Removes the device and the mount of a daemon that has ended. */
   async remove(): Promise<void> {
+    // The device goes first, because unmounting waits for its requests.
+    await this.block.remove();
     await this.#detachFileSystem();
-    await detach(this.file);
-    await detach(`${this.file}.control`);
   }
 
   async #detachFileSystem(): Promise<void> {
@@ -155,22 +135,25 @@ export class Device {
     // mount.
     await runScript('unmount', 'rmdir "$1" && mkdir -m 700 "$1" || true', [this.mountPoint]);
   }
-
-  #findLoop(): string | undefined {
-    const isOurs = (name: string | undefined) =>
-      readText(`/sys/block/${name}/loop/backing_file`) === this.file;
-    if (!isOurs(this.#loop)) this.#loop = readdirSync('/sys/block').find(isOurs);
-    return this.#loop;
-  }
 }
 
-async function detach(path: string): Promise<void> {
+/** The numbers of reads and writes that a block device has completed. */
+export function readCounters(name: string | undefined): { reads: number; writes: number } {
+  const [reads = 0, , , , writes = 0] = readText(`/sys/block/${name}/stat`)
+    .split(/\s+/)
+    .map(Number);
+  return { reads, writes };
+}
+
+/** Unmounts `path` without accessing it. */
+export async function detach(path: string): Promise<void> {
   for (const { point } of await readMounts()) {
     if (point === path) await runScript('unmount', 'umount -l -i --no-canonicalize "$1"', [path]);
   }
 }
 
-function readText(path: string): string {
+/** The text of a file of the kernel; empty if there is no such file. */
+export function readText(path: string): string {
   try {
     return readFileSync(path, 'utf8').trim();
   } catch {

@@ -73,6 +73,12 @@ export class LinkMonitor {
       if (await this.recordFailure(volume)) await session.daemon.kill();
       return BUSY_CHECK_MS;
     }
+    if (session.device.block.isCutOff() && session.phase === 'started') {
+      // The requests that were in flight fail only when the daemon has ended.
+      this.#deps.log.warn({ device: session.device.path }, 'the device has lost its connection');
+      await session.daemon.kill();
+      return BUSY_CHECK_MS;
+    }
     const { elapsedMs, isActive } = this.#measure();
     const others = volume.status.copies.filter(({ node }) => node !== api.node);
     const hangs = this.#stall?.ownDisk === 'asked' && this.#stall.ms > OWN_HUNG_MS_MAX;

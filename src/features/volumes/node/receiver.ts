@@ -4,6 +4,7 @@ import { randomInt } from 'node:crypto';
 import { existsSync } from 'node:fs';
 import { rm, stat } from 'node:fs/promises';
 import { join } from 'node:path';
+import { setNoDelay } from '../../../lib/linux/process-sockets.ts';
 import { RECEIVER_PORTS } from '../../../resources/storage/replicated/limits.ts';
 import {
   EXPORT_USES,
@@ -19,13 +20,15 @@ import { exportOf, type Scan, type ScrubScan, writeDigests } from './digests.ts'
 import { newKeyPair, writeCredentials } from './keys.ts';
 import { Saved, type VolumePaths } from './run-files.ts';
 import type { ReceiverState, Step } from './steps.ts';
-import { makeRunDirectory, StorageDaemon } from './storage-daemon.ts';
+import { makeRunDirectory, qemuVersion, StorageDaemon } from './storage-daemon.ts';
 import { trialEnded } from './trial-mount.ts';
 import { settleImage } from './write-through.ts';
 
 export type ReceiverOptions = Extract<Step, { kind: 'start-receiver' }> & {
   readonly address: string;
   readonly sizeBytes: number;
+  /** Told if the receiver works, but may delay its replies. Default: the start rejects. */
+  readonly onSlowReplies?: (error: unknown) => void;
 };
 
 type ReceiverRecord = Omit<ReceiverState, 'isRunning'>;
@@ -68,6 +71,7 @@ export class ReceiverDaemon {
     await makeRunDirectory(this.#paths, directory);
     await writeCredentials(join(directory, `link-${link}`), keys, primaryKey);
     await this.#daemon.start(nbdServer(link, { type: 'inet', host: address, port: String(port) }));
+    await this.#replyAtOnce().catch(options.onSlowReplies);
     if (withDigests) await this.#offerDigests({ image, sizeBytes, directory, signal });
     // If another program is still writing the image, for example to restore an older version, it
     // would overwrite what the catch-up repairs.
@@ -115,6 +119,15 @@ export class ReceiverDaemon {
   /** Leaves the daemon running. */
   handOver(): void {
     this.#daemon.handOver();
+  }
+
+  /**
+   * QEMU 7.2 holds a reply back until TCP has acknowledged the previous one. A burst of parallel
+   * writes would then wait 40 ms for the primary's delayed acknowledgement.
+   */
+  async #replyAtOnce(): Promise<void> {
+    const pid = this.#daemon.pid();
+    if (pid !== undefined && (await qemuVersion()) < 8) setNoDelay(pid);
   }
 
   async #offerDigests(scan: Scan): Promise<void> {

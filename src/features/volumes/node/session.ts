@@ -11,23 +11,14 @@ import type {
   Generation,
   VolumeSpec,
 } from '../../../resources/storage/replicated/replicated-volume.ts';
-import {
-  credentials,
-  emptyNode,
-  fileNode,
-  fuseExport,
-  nbdNode,
-  quorumNode,
-  sized,
-  topNode,
-} from './block-graph.ts';
+import { credentials, fileNode, nbdNode, quorumNode, sized, topNode } from './block-graph.ts';
 import {
   addBitmap,
   type Backup,
   endJob,
-  MARKS_SOCKET,
   markChunks,
   runBackup,
+  SERVER_SOCKET,
   tidy,
   trackWrites,
   unwrittenBytes,
@@ -39,10 +30,19 @@ import { DiskErrors, type FailedDisk } from './disk-errors.ts';
 import { fetchGeneration, type Lookup, type Owner } from './generation-block.ts';
 import { cipherPriority, type KeyPair, newKeyPair, writeCredentials } from './keys.ts';
 import { Links } from './links.ts';
+import { LoopDevice } from './loop-device.ts';
+import { NbdDevice } from './nbd-device.ts';
 import { Saved, type VolumePaths } from './run-files.ts';
 import type { Advanced, Graph, Peer, SessionState, Step } from './steps.ts';
-import { FUSE_DESCRIPTOR, makeRunDirectory, qemuVersion, StorageDaemon } from './storage-daemon.ts';
+import { type DaemonOptions, makeRunDirectory, StorageDaemon } from './storage-daemon.ts';
 import { makeSynchronous, settleImage } from './write-through.ts';
+
+/** What is fixed when a session starts. */
+export type SessionMode = {
+  readonly writesThrough: boolean;
+  /** The device is one of the kernel's NBD client, and not a loop device. */
+  readonly usesNbd: boolean;
+};
 
 type NamedGraph = Graph & { readonly node: string };
 type JobOptions = Pick<Backup, 'bytesPerSecond' | 'onProgress' | 'signal'>;
@@ -65,6 +65,11 @@ type SessionRecord = KeyPair & {
    * release rely on flushes, and would not make writes durable.
    */
   readonly throughPhase?: Phase;
+  /**
+   * Only a session that uses NBD has this field, which is its real phase. Its other phases stay
+   * `dead`, so that a node that returns to release 0.5.0 ends the session.
+   */
+  readonly nbdPhase?: Phase;
 };
 
 /** The file in the copy's directory to which a clone is written. */
@@ -92,13 +97,9 @@ export class Session {
    * Starts a daemon that serves no data yet. This happens before the `open` transition, so that a
    * node that cannot run the daemon never opens the volume.
    */
-  static async create(
-    paths: VolumePaths,
-    sizeBytes: number,
-    writesThrough: boolean,
-  ): Promise<Session> {
-    const session = new Session(paths);
-    await session.#start(sizeBytes, writesThrough).catch(async (error: unknown) => {
+  static async create(paths: VolumePaths, sizeBytes: number, mode: SessionMode): Promise<Session> {
+    const session = new Session(paths, mode.usesNbd ? { nbdPhase: 'dead' } : {});
+    await session.#start(sizeBytes, mode.writesThrough).catch(async (error: unknown) => {
       await session.stop();
       throw error;
     });
@@ -111,16 +112,21 @@ export class Session {
     return existsSync(session.#directory) || session.daemon.isAlive() ? session : undefined;
   }
 
-  private constructor(paths: VolumePaths) {
+  private constructor(paths: VolumePaths, fields: Partial<SessionRecord> = {}) {
     const directory = join(paths.run, 'session');
-    const initial: SessionRecord = { ...newKeyPair(), phase: 'dead', serial: 0 };
+    const initial: SessionRecord = { ...newKeyPair(), phase: 'dead', serial: 0, ...fields };
     this.#paths = paths;
     this.#directory = directory;
     this.#saved = new Saved(join(directory, 'session.json'), initial);
     this.image = join(paths.copy, IMAGE);
     this.daemon = new StorageDaemon(paths, directory, 'session');
     this.#errors = new DiskErrors(directory);
-    this.device = new Device(join(directory, `device-${this.key}`), join(paths.copy, MOUNT_POINT));
+    const backend = join(directory, `device-${this.key}`);
+    const sizeBytes = () => this.#graph().sizeBytes;
+    const block = this.#saved.value.nbdPhase
+      ? new NbdDevice({ paths, directory, daemon: this.daemon, backend, sizeBytes })
+      : new LoopDevice(backend);
+    this.device = new Device(block, join(paths.copy, MOUNT_POINT));
     this.links = new Links(paths, directory);
   }
 
@@ -138,7 +144,8 @@ export class Session {
   }
 
   get phase(): Phase {
-    const phase = this.#saved.value.throughPhase ?? this.#saved.value.phase;
+    const record = this.#saved.value;
+    const phase = record.nbdPhase ?? record.throughPhase ?? record.phase;
     if (phase === 'flushed') return phase;
     return this.daemon.isAlive() && !this.daemon.hasExited() ? phase : 'dead';
   }
@@ -369,33 +376,33 @@ export class Session {
     this.daemon.handOver();
   }
 
-  async #start(size: number, writesThrough: boolean): Promise<void> {
+  async #start(sizeBytes: number, writesThrough: boolean): Promise<void> {
     await makeRunDirectory(this.#paths, this.#directory);
     const file = fileNode(IMAGE, await prepareImage(this.image));
     const inode = inodeOf(await stat(this.image));
     await settleImage(this.image);
     const empty = this.#newName('graph');
-    await this.daemon.start(
-      [
-        ['blockdev', emptyNode(empty, size, writesThrough)],
-        ['blockdev', topNode(empty)],
-        // This block node is not used. It only checks that the image can be opened for writing.
-        ['blockdev', sized(this.#newName('graph'), file, size)],
-        ...(await this.#errors.prepare()),
-        ...fuseExport(FUSE_DESCRIPTOR, await qemuVersion()),
-        ['nbd-server', { addr: { type: 'unix', path: `/run/${MARKS_SOCKET}` } }],
-      ],
-      this.device.file,
-    );
-    if (writesThrough) await this.device.endFlushes();
-    await this.device.prepare();
+    const options: DaemonOptions = [
+      // This block node is not used. It only checks that the image can be opened for writing.
+      ['blockdev', sized(this.#newName('graph'), file, sizeBytes)],
+      ...(await this.#errors.prepare()),
+      ['nbd-server', { addr: { type: 'unix', path: `/run/${SERVER_SOCKET}` } }],
+    ];
+    await this.device.block.start({
+      daemon: this.daemon,
+      options,
+      empty,
+      sizeBytes,
+      writesThrough,
+    });
     await this.#errors.enable();
     this.#saved.update({ inode, writesThrough });
     this.#setPhase('new');
   }
 
   #setPhase(phase: Phase): void {
-    this.#saved.update(this.writesThrough ? { throughPhase: phase } : { phase });
+    if (this.#saved.value.nbdPhase) this.#saved.update({ nbdPhase: phase });
+    else this.#saved.update(this.writesThrough ? { throughPhase: phase } : { phase });
   }
 
   /**

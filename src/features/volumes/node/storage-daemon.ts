@@ -17,6 +17,14 @@ import { AS_USER, shareDirectory, type VolumePaths } from './run-files.ts';
 /** Options of the command line, each with its value. */
 export type DaemonOptions = readonly (readonly [option: string, value: object | string])[];
 
+/** Files that end with the daemon. Default: none. */
+export type HeldFiles = {
+  /** FUSE is mounted on this file, and the daemon serves it through FUSE_DESCRIPTOR. */
+  readonly fuseFile?: string;
+  /** The daemon holds a lock on this file, which must exist. */
+  readonly lockFile?: string;
+};
+
 /**
  * Given this path as its mount point, libfuse uses the already mounted descriptor 3. QEMU requires
  * a regular file at the path, so CONFINE_SCRIPT creates one.
@@ -26,7 +34,7 @@ export const FUSE_DESCRIPTOR = '/dev/fd/3';
 const START_POLL_MS = 10;
 const START_POLLS_MAX = 3000;
 
-/** Arguments: the file to mount FUSE on or "", and the command. */
+/** Arguments: the file to mount FUSE on or "", the file to lock or "", and the command. */
 const LAUNCH_SCRIPT = `
 set -e
 echo -999 2> /dev/null > /proc/self/oom_score_adj || true
@@ -35,7 +43,11 @@ if [ -n "$1" ]; then
   exec 3<> /dev/fuse
   busybox mount -i -t fuse -o fd=3,rootmode=100000,user_id=0,group_id=0 skein-volume "$1"
 fi
-shift
+if [ -n "$2" ]; then
+  exec 4< "$2"
+  flock 4
+fi
+shift 2
 exec "$@"`;
 
 /**
@@ -80,11 +92,9 @@ export class StorageDaemon {
     this.#socket = `sockets/${role}.qmp`;
   }
 
-  /**
-   * Resolves when all options are in effect. If `device` is given, FUSE is mounted on that file,
-   * and the daemon serves it through FUSE_DESCRIPTOR.
-   */
-  async start(options: DaemonOptions, device = ''): Promise<void> {
+  /** Resolves when all options are in effect. */
+  async start(options: DaemonOptions, held: HeldFiles = {}): Promise<void> {
+    const launch = ['-c', LAUNCH_SCRIPT, 'sh', held.fuseFile ?? '', held.lockFile ?? ''];
     const socket = join(this.#directory, this.#socket);
     await rm(socket, { force: true });
     const busybox = findProgram({ program: 'busybox', package: 'busybox-static' });
@@ -102,7 +112,7 @@ export class StorageDaemon {
     await this.#daemon.ensure({
       program: 'sh',
       package: 'dash',
-      args: ['-c', LAUNCH_SCRIPT, 'sh', device, 'unshare', '--mount', ...confine, ...command],
+      args: [...launch, 'unshare', '--mount', ...confine, ...command],
       env: { BUSYBOX: busybox },
       once: true,
     });
@@ -111,6 +121,10 @@ export class StorageDaemon {
 
   isAlive(): boolean {
     return this.#daemon.isAlive();
+  }
+
+  pid(): number | undefined {
+    return this.#daemon.pid();
   }
 
   hasExited(): boolean {

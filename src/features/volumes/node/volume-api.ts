@@ -78,12 +78,12 @@ export class VolumeApi {
   }
 
   /**
-   * False while a node of release 0.4, which lacks the NBD export `write-through`, could get a
-   * copy. The feature level cannot tell, because it rises regardless of the workers' versions.
+   * False while a node of an older release, whose receivers lack `ability`, could get a copy. The
+   * feature level cannot tell, because it rises regardless of the workers' versions.
    */
-  doAllReceiversWriteThrough(): boolean {
+  doAllReceivers(ability: 'writesThrough' | 'repliesAtOnce'): boolean {
     const spaces = this.#deps.client.informer('Node').scan().map(volumeSpaceOf);
-    return spaces.every((space) => space === undefined || space.writesThrough);
+    return spaces.every((space) => space === undefined || space[ability]);
   }
 
   /**

@@ -23,7 +23,8 @@ import { isBehind } from '../kinds/generations.ts';
 import { CopyFiles } from './copy-files.ts';
 import { CHECK_INTERVAL_MS, CopyWatch } from './copy-watch.ts';
 import { decide } from './decide.ts';
-import { answers, IDLE_CHECK_MS, LinkMonitor, type MonitorDeps } from './link-monitor.ts';
+import { answers, IDLE_CHECK_MS, LinkMonitor } from './link-monitor.ts';
+import { type NewSessionDeps, newSession } from './new-session.ts';
 import { ReceiverDaemon } from './receiver.ts';
 import type { Registration } from './registration.ts';
 import type { VolumePaths } from './run-files.ts';
@@ -32,12 +33,9 @@ import { Session } from './session.ts';
 import { Setbacks } from './setbacks.ts';
 import type { Local, Peer, Step } from './steps.ts';
 import { tryMount } from './trial-mount.ts';
-import { FLUSH_MS_MAX, measureFlushMs } from './write-through.ts';
 
-export type KeeperDeps = MonitorDeps & {
+export type KeeperDeps = NewSessionDeps & {
   readonly disk: VolumeDisk;
-  /** Sessions write through if a flush on the disk takes less than this. Default FLUSH_MS_MAX. */
-  readonly flushMsMax?: number | undefined;
   readonly registration: Registration;
   readonly noteOrphan: (isOrphan: boolean) => void;
   /** The keeper of another volume on this node. */
@@ -253,7 +251,10 @@ export class VolumeKeeper {
         return this.#files.remove();
       case 'start-receiver': {
         const sizeBytes = local.disk?.sizeBytes ?? 0;
-        return this.#receiver.start({ ...step, address: api.address(), sizeBytes }, signal);
+        const onSlowReplies = (error: unknown) =>
+          log.warn({ error: messageOf(error) }, 'parallel writes to this copy will be slow');
+        const options = { ...step, address: api.address(), sizeBytes, onSlowReplies };
+        return this.#receiver.start(options, signal);
       }
       case 'grow-receiver':
         return this.#receiver.grow(step.sizeBytes);
@@ -334,7 +335,7 @@ export class VolumeKeeper {
   #offerMount(): void {
     if (!this.#isWithheld) return;
     this.#isWithheld = false;
-    this.#deps.log.info({}, 'mounted the volume');
+    this.#deps.log.info({ device: this.#session().device.path }, 'mounted the volume');
     this.#deps.notify('mounted');
   }
 
@@ -420,12 +421,7 @@ export class VolumeKeeper {
       await checkMountable(fsType);
       await this.#files.reserveMountPoint();
       if (isProvisioned) await tryMount(this.#files.image, { fsType, mayWrite: isDirty });
-      const sizeBytes = volume.status?.deviceBytes ?? 0;
-      const session = await Session.create(
-        this.#paths,
-        sizeBytes,
-        await this.#mayWriteThrough(volume),
-      );
+      const session = await newSession(this.#deps, this.#paths, volume.status);
       this.#monitor = new LinkMonitor(this.#deps, session);
     } catch (error) {
       // Give up the primary role if the status still has the key of the previous session. With that
@@ -433,17 +429,6 @@ export class VolumeKeeper {
       if (volume.status?.primary?.key) await api.write(volume, { kind: 'abandon', node: api.node });
       throw error;
     }
-  }
-
-  async #mayWriteThrough({ status }: ReplicatedVolume): Promise<boolean> {
-    const { api, log, flushMsMax = FLUSH_MS_MAX } = this.#deps;
-    // A volume has generations only from feature level 5 on. At that level only workers can still
-    // return to release 0.4.0, which cannot write through.
-    if (!status?.generations || !api.doAllReceiversWriteThrough()) return false;
-    const flushMs = await measureFlushMs(this.#paths.copy);
-    const writesThrough = flushMs < flushMsMax;
-    log.info({ flushMs: flushMs.toFixed(2), writesThrough }, 'timed the disk');
-    return writesThrough;
   }
 
   async #stopSession(): Promise<void> {

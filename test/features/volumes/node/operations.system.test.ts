@@ -1,5 +1,7 @@
-import { existsSync, readFileSync, statSync } from 'node:fs';
+import { closeSync, existsSync, readFileSync, statSync } from 'node:fs';
 import t from 'tap';
+import { koffi } from '../../../../src/lib/linux/ffi.ts';
+import { socketsOf } from '../../../../src/lib/linux/process-sockets.ts';
 import { copyOn } from '../../../../src/resources/storage/replicated/replicated-volume.ts';
 import { MIB, setUp, sh } from './rig.ts';
 import { Writer } from './writer.ts';
@@ -10,6 +12,24 @@ const timeout = 150_000;
 const sizeOf = async (path: string) =>
   Number(await sh('df -B1048576 --output=size "$1" | tail -1', path));
 
+const [PIDFD_OPEN, PIDFD_GETFD, IPPROTO_TCP, TCP_NODELAY] = [434, 438, 6, 1];
+
+/** The option TCP_NODELAY of each TCP socket of a process. */
+function noDelayOfTcpSockets(pid: number | undefined): number[] {
+  const libc = koffi.load('libc.so.6');
+  const syscall = libc.func('long syscall(long number, long first, long second, long third)');
+  const getOption = libc.func('int getsockopt(int fd, int level, int name, void *on, void *bytes)');
+  const pidFd = syscall(PIDFD_OPEN, pid, 0, 0);
+  const values = [...socketsOf(pid).keys()].flatMap((theirs) => {
+    const [fd, value] = [syscall(PIDFD_GETFD, pidFd, theirs, 0), new Int32Array(1)];
+    const isTcp = getOption(fd, IPPROTO_TCP, TCP_NODELAY, value, Int32Array.of(4)) === 0;
+    closeSync(fd);
+    return isTcp ? [...value] : [];
+  });
+  closeSync(pidFd);
+  return values;
+}
+
 t.test('volumes: the data path is exact, confined and authenticated', { timeout }, async (t) => {
   const { a, b, volume } = await setUp(t);
   const path = await volume.create({ fsType: 'ext4', sizeBytes: 64 * MIB });
@@ -18,15 +38,17 @@ t.test('volumes: the data path is exact, confined and authenticated', { timeout 
 
   // A loop device zeroes blocks by punching holes, which QEMU 7.2 would acknowledge and ignore.
   const punch = 'set -- "$1"/run/*/session/device-*; fallocate --punch-hole -l 512 "$1"';
-  await t.rejects(sh(punch, a.directory), /unsupported|not supported/);
+  const isLoop = (await sh('findmnt -no SOURCE -T "$1"', path)).startsWith('/dev/loop');
+  if (isLoop) await t.rejects(sh(punch, a.directory), /unsupported|not supported/);
   await t.rejects(sh('dd if=/dev/zero of="$1/large" bs=1M count=40', path), /No space left/);
-  for (const daemon of [...a.daemons(), ...b.daemons()]) {
+  for (const daemon of [...a.daemons('session'), ...a.daemons('relay'), ...b.daemons()]) {
     t.match(
       readFileSync(`/proc/${daemon.pid()}/status`, 'utf8'),
       /Uid:\t2147480001.*CapEff:\t0+\n/s,
     );
   }
   t.notOk(existsSync(`/proc/${b.daemons('receiver')[0]?.pid()}/root/etc`));
+  t.ok(noDelayOfTcpSockets(b.daemons('receiver')[0]?.pid()).includes(1), 'no reply is held back');
   const { address, port } = copyOn(volume.status, 'b')?.receiver ?? {};
   const target = `--image-opts driver=nbd,host=${address},port=${port},export=live-${64 * MIB}`;
   await t.rejects(sh(`qemu-img info ${target}`), /TLS/);

@@ -49,7 +49,11 @@ export class TestNode {
     this.directory = directory;
   }
 
-  async start(): Promise<void> {
+  /** `agent` is the path of a release's replicated-agent.ts. Default: this version's. */
+  async start(agent?: string): Promise<void> {
+    const create: typeof createReplicatedAgent = agent
+      ? (await import(agent)).createReplicatedAgent
+      : createReplicatedAgent;
     const { directory, name } = this;
     const note = (fields: unknown, message?: unknown) => {
       this.logged.push({ node: name, message, ...(fields as object) });
@@ -57,7 +61,7 @@ export class TestNode {
     const levels = { debug: note, info: note, warn: note, error: note };
     const log = { ...silentLogger, ...levels, child: () => log };
     const deps = processAgentDeps({ client: this.#cluster.client, clock: systemClock, log }, name);
-    this.#running = createReplicatedAgent(deps, {
+    this.#running = create(deps, {
       clusterId: CLUSTER,
       root: `${directory}/disk/copies`,
       runDirectory: `${directory}/run`,
@@ -100,7 +104,10 @@ export class TestNode {
 
   async cutPower(): Promise<void> {
     await this.stop();
-    for (const daemon of this.daemons()) await daemon.kill();
+    // This machine's kernel goes on, so an NBD device must still be disconnected.
+    const isLast = ({ directory }: Daemon) => directory.endsWith('disconnector');
+    for (const daemon of this.daemons().filter((one) => !isLast(one))) await daemon.kill();
+    for (const daemon of this.daemons()) await daemon.stop();
     await this.breakDisk().catch(() => {});
     await unmountWithin(this.directory);
     await sh('rm -rf --one-file-system "$1/run" "$1/disk"', this.directory);

@@ -4,8 +4,8 @@ import t, { type Test } from 'tap';
 import { Session } from '../../../../src/features/volumes/node/session.ts';
 import { testdir } from '../../../support/testdir.ts';
 
-/** What release 0.4.0 reads as the phase after a `connect` has begun. The session has no daemon. */
-async function phaseForRelease(t: Test, record: object): Promise<string> {
+/** The session's record after a `connect` has begun. The session has no daemon. */
+async function afterConnect(t: Test, record: object): Promise<Record<string, unknown>> {
   const root = testdir(t, {
     session: { 'session.json': JSON.stringify({ serial: 1, ...record }) },
   });
@@ -14,14 +14,20 @@ async function phaseForRelease(t: Test, record: object): Promise<string> {
     async () => session?.connect(4096, [], new AbortController().signal),
     /session\.qmp/,
   );
-  return JSON.parse(await readFile(join(root, 'session', 'session.json'), 'utf8')).phase;
+  return JSON.parse(await readFile(join(root, 'session', 'session.json'), 'utf8'));
 }
 
 t.test('volumes: release 0.4.0 can adopt a session that flushes', async (t) => {
-  t.equal(await phaseForRelease(t, { phase: 'new' }), 'started');
+  t.has(await afterConnect(t, { phase: 'new' }), { phase: 'started' });
 });
 
 t.test('volumes: release 0.4.0 takes a session that writes through for dead', async (t) => {
   const record = { phase: 'dead', writesThrough: true, throughPhase: 'new' };
-  t.equal(await phaseForRelease(t, record), 'dead');
+  t.has(await afterConnect(t, record), { phase: 'dead' });
+});
+
+t.test('volumes: releases 0.4.0 and 0.5.0 take a session on an NBD device for dead', async (t) => {
+  const record = { phase: 'dead', writesThrough: true, nbdPhase: 'new' };
+  const { phase, throughPhase } = await afterConnect(t, record);
+  t.equal(throughPhase ?? phase, 'dead');
 });

@@ -34,13 +34,13 @@ t.test('volume space: a Node registers with it, and follows its volumes at once'
   const object = () => node.client.informer('Node').get({ name: NODE });
   const said = () => volumeSpaceOf(object() ?? { metadata: { name: NODE } });
   await until('it is registered', 15_000, async () => object() !== undefined);
-  t.same(said(), { freeBytes: 50 * GIB, lacks: 'a; b', writesThrough: true });
+  t.same(said(), { freeBytes: 50 * GIB, lacks: 'a; b', writesThrough: true, repliesAtOnce: true });
   for (const freeGib of [49, 48]) {
     Object.assign(machine, { freeGib, lacks: [] });
     reporter.changed();
     await until('it is updated', 15_000, async () => said()?.freeBytes === freeGib * GIB);
   }
-  t.same(said(), { freeBytes: 48 * GIB, writesThrough: true });
+  t.same(said(), { freeBytes: 48 * GIB, writesThrough: true, repliesAtOnce: true });
 });
 
 t.test('volume space: the eviction thresholds of both disks stay free', async (t) => {

@@ -1,0 +1,196 @@
+/**
+ * A device of the kernel's NBD client, connected to the session's daemon by a Unix socket. It passes
+ * requests in parallel. README.md says what that requires.
+ */
+
+import { readdirSync } from 'node:fs';
+import { writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import type { Daemon } from '../../../../agents/node/common/daemon.ts';
+import { DISK_DEADLINE_MS, runScript } from '../../../../agents/node/common/disk-script.ts';
+import { runCommand } from '../../../lib/linux/command.ts';
+import { NETLINK_GENERIC } from '../../../lib/linux/nbd-netlink.ts';
+import { socketsOf } from '../../../lib/linux/process-sockets.ts';
+import { emptyNode, nbdExport, SIZE_BYTES_MAX, topNode } from './block-graph.ts';
+import { SERVER_SOCKET } from './block-jobs.ts';
+import {
+  type Activity,
+  type BlockDevice,
+  type DeviceStart,
+  RELEASE_MS_MAX,
+  readCounters,
+  readText,
+} from './device.ts';
+import { Saved, type VolumePaths } from './run-files.ts';
+import { daemonOf, type StorageDaemon } from './storage-daemon.ts';
+import { orderWrites } from './write-order.ts';
+
+export type NbdOwner = {
+  readonly paths: VolumePaths;
+  /** The session's run directory. */
+  readonly directory: string;
+  readonly daemon: StorageDaemon;
+  /** Unique to the session. The kernel keeps it, so it identifies the device after a restart. */
+  readonly backend: string;
+  /** The size of the session's graph. */
+  readonly sizeBytes: () => number;
+};
+
+const MAIN = fileURLToPath(new URL('./nbd-main.ts', import.meta.url));
+const EXPORT = 'device';
+
+/**
+ * Argument: the device's name.
+ * - With an I/O scheduler, older kernels may change the tag of a request whose sending a signal has
+ *   interrupted. They then take the reply for an error, and drop the connection.
+ * - The daemon holds two buffers for each of 16 requests. With the kernel's default of up to 4 MiB
+ *   a request, writing back pages to free memory would itself take 128 MiB.
+ */
+const QUEUE_SCRIPT = `
+set -e
+echo none > /sys/block/$1/queue/scheduler
+echo 256 > /sys/block/$1/queue/max_sectors_kb`;
+
+/**
+ * Waits until the session's daemon has ended, and disconnects its device. Without that, the
+ * requests that were in flight would wait forever, and with them the processes that made them.
+ *
+ * Arguments: the message file, and the backend. The daemon holds a lock on the message file for as
+ * long as it lives. The file has the netlink message, and is emptied once that is sent, because the
+ * device may then get another owner. The script uses no file of Skein, which may have been replaced
+ * by an older release in the meantime.
+ */
+const DISCONNECT_SCRIPT = `
+trap '' TERM
+[ -e "$1" ] || exit 0
+exec 8< "$1"
+flock 8 || exit
+if grep -qsxF "$2" /sys/block/nbd*/backend; then
+  socat -u - SOCKET-SENDTO:16:3:${NETLINK_GENERIC}:x00000000000000000000 <&8 || exit
+fi
+: > /proc/self/fd/8`;
+
+/** The supervisor restarts the script until it has succeeded: the file `once` ends the restarts. */
+const DISCONNECTOR_SCRIPT = `trap '' TERM; (${DISCONNECT_SCRIPT}) && : > once`;
+
+/**
+ * A device that writes through sends no flush, so its fsync succeeds even without a connection. A
+ * broken connection is never replaced, so the read proves that no earlier request was lost.
+ */
+const FLUSH_SCRIPT =
+  'file_call fsync "$1" && dd if="$1" of=/dev/null bs=4096 count=1 iflag=direct status=none';
+
+export class NbdDevice implements BlockDevice {
+  readonly #owner: NbdOwner;
+  readonly #messageFile: string;
+  readonly #disconnector: Daemon;
+  /** `socket` is the daemon's end of the kernel's connection, such as `socket:[4711]`. */
+  readonly #saved: Saved<{ readonly socket?: string }>;
+  #name: string | undefined;
+
+  constructor(owner: NbdOwner) {
+    this.#owner = owner;
+    this.#messageFile = join(owner.directory, 'disconnect');
+    this.#disconnector = daemonOf(owner.paths, 'disconnector');
+    this.#saved = new Saved(join(owner.directory, 'nbd.json'), {});
+  }
+
+  /**
+   * The device stays empty until `expose`. So nothing can read the block node without data, and
+   * leave its zeros in the device's page cache.
+   */
+  async start({ options, empty, writesThrough }: DeviceStart): Promise<void> {
+    const { daemon, directory, backend } = this.#owner;
+    await writeFile(this.#messageFile, '', { mode: 0o600 });
+    // An export cannot be resized, so it has the largest size. The device's size limits requests.
+    await daemon.start(
+      [['blockdev', emptyNode(empty, SIZE_BYTES_MAX)], ['blockdev', topNode(empty)], ...options],
+      { lockFile: this.#messageFile },
+    );
+    await daemon.execute('block-export-add', nbdExport(EXPORT, await orderWrites(daemon)));
+    const args = ['-c', DISCONNECTOR_SCRIPT, 'sh', this.#messageFile, backend];
+    // Release 0.5.0 leaves the directory of a disconnector, with its file `once`.
+    await this.#disconnector.stop();
+    await this.#disconnector.ensure({ program: 'sh', package: 'dash', args });
+    const before = this.#sockets();
+    const mode = writesThrough ? 'writes-through' : 'flushes';
+    await this.#run('connect', [join(directory, SERVER_SOCKET), EXPORT, mode, this.#messageFile]);
+    const [socket, ...more] = this.#sockets().difference(before);
+    if (socket === undefined || more.length > 0) {
+      throw new Error("cannot tell which of the daemon's sockets leads to the NBD device");
+    }
+    this.#saved.update({ socket });
+    await runScript('set up NBD', QUEUE_SCRIPT, [`nbd${this.#index()}`]);
+  }
+
+  name(): string | undefined {
+    const isOurs = (name: string | undefined) =>
+      readText(`/sys/block/${name}/backend`) === this.#owner.backend;
+    if (!isOurs(this.#name)) this.#name = readdirSync('/sys/block').find(isOurs);
+    return this.#name;
+  }
+
+  async expose(): Promise<string> {
+    await this.#run('resize', [this.#index(), String(this.#owner.sizeBytes())]);
+    return `/dev/${this.name()}`;
+  }
+
+  /**
+   * Reads are served by the local disk, and go on while a link holds up the writes. So they do not
+   * count as progress while a write is in flight. The kernel does not count flushes in flight. A
+   * stalled flush is noticed when the session's next generation waits for its own flush.
+   */
+  activity(isWriting: boolean): Activity {
+    const name = this.name();
+    const { reads, writes } = readCounters(name);
+    const [reading = 0, writing = 0] = readText(`/sys/block/${name}/inflight`)
+      .split(/\s+/)
+      .map(Number);
+    const waiting = writing + Number(isWriting);
+    return {
+      inFlight: reading + waiting,
+      completed: waiting > 0 ? writes : reads + writes,
+      writes,
+    };
+  }
+
+  isCutOff(): boolean {
+    const { socket } = this.#saved.value;
+    return socket !== undefined && !this.#sockets().has(socket);
+  }
+
+  async release(signal: AbortSignal): Promise<void> {
+    await this.#run('release', [this.#index(), String(RELEASE_MS_MAX)], signal);
+    await runScript('flush', FLUSH_SCRIPT, [`/dev/nbd${this.#index()}`]);
+  }
+
+  /** The disconnector has normally disconnected the device by now, and the script then sends nothing. */
+  async remove(): Promise<void> {
+    const args = [this.#messageFile, this.#owner.backend];
+    await runScript('disconnect the NBD device', DISCONNECT_SCRIPT, args);
+    await this.#disconnector.kill();
+  }
+
+  #sockets(): ReadonlySet<string> {
+    return new Set(socketsOf(this.#owner.daemon.pid()).values());
+  }
+
+  #index(): string {
+    const name = this.name();
+    if (name === undefined) throw new Error('the NBD device has been disconnected');
+    return name.slice('nbd'.length);
+  }
+
+  async #run(task: string, args: readonly string[], signal?: AbortSignal): Promise<void> {
+    const all = [MAIN, task, this.#owner.backend, ...args];
+    // The environment is empty, since NODE_OPTIONS and the like are meant for the Skein process.
+    const options = { env: {}, deadlineMs: DISK_DEADLINE_MS, ownGroup: true };
+    await runCommand(process.execPath, all, { ...options, ...(signal && { signal }) }).catch(
+      (cause: Error) => {
+        const complaint = cause.message.split(`${all.join(' ')}: `).at(-1);
+        throw new Error(`cannot ${task} the NBD device: ${complaint}`, { cause });
+      },
+    );
+  }
+}
