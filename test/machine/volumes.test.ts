@@ -18,7 +18,7 @@ const [HOST, GUEST] = ['node1', 'node2'];
 const SLOW = { timeout: 0 };
 /** What systemd or the kernel print if a shutdown has to give up on a mount. */
 const GIVEN_UP = /Failed unmounting \S*skein.*|.*timed out.*SIGKILL.*|.*blocked for more than.*/g;
-const LEFTOVERS = `grep -E 'skein.volume' /proc/mounts; losetup; pgrep -l 'qemu|socat'`;
+const LEFTOVERS = `grep -E 'skein.volume' /proc/mounts; losetup; grep -H . /sys/block/nbd*/backend; pgrep -l 'qemu|socat|flock'`;
 
 const end = () => labDown(LAB, () => {});
 t.setTimeout(0);
@@ -116,7 +116,7 @@ await t.test('volumes: a pod that stays holds up neither reboot nor reset', SLOW
   t.ok(await stays.verify());
 
   const leftovers = async () => (await guest.tryRun(`set +e; ${LEFTOVERS}`)).stdout;
-  t.match(await leftovers(), /fuse.*loop.*qemu/s);
+  t.match(await leftovers(), /nbd\d+\/backend.*qemu/s);
   await guest.run('systemctl stop skein; skein reset --yes');
   t.equal(await leftovers(), '');
 });

@@ -1,5 +1,5 @@
 /**
- * Runs in the guest, with the source of release 0.4.0 as its last argument.
+ * Runs in the guest, with the sources of releases in /host. A second argument selects cases.
  *
  *     write   serves each case as a node does, writes records, and prints "<case> <n>" after each
  *     read    prints "<case> <role> <n>" for each copy that has the records up to n
@@ -17,14 +17,21 @@ import { Session } from '../../../src/features/volumes/node/session.ts';
 import { invariant } from '../../../src/lib/invariant.ts';
 import { syncDirectory } from '../../../src/lib/private-file.ts';
 import type { VolumeSpec } from '../../../src/resources/storage/replicated/replicated-volume.ts';
-import { CASES, type Case, ROLES, type Role } from './cases.ts';
+import { type Case, casesNamed, ROLES, type Role } from './cases.ts';
 
-const [task, release] = process.argv.slice(2);
+const [task, prefix = ''] = process.argv.slice(2);
+const CASES = casesNamed(prefix);
 const DISKS = '/var/tmp/disks';
 const MOUNTS = '/run/disks';
 const RECORD_BYTES = 4096;
 const MIB = 1024 * 1024;
 const LINK = 1;
+/** Each record is written to the files of all lanes at once, so that writes and flushes overlap. */
+const LANES = [1, 2, 3];
+const RELEASED = {
+  '0.4.0': '/host/0.4.0/agents/node/volumes/replicated',
+  '0.5.0': '/host/0.5.0/src/features/volumes/node',
+};
 
 /** Arguments: the disk's file, its mount point, and its file system. No timer of ext4 flushes it. */
 const NEW_DISK = `set -e
@@ -76,13 +83,18 @@ async function serve(name: string, one: Case): Promise<string> {
   await runScript('copy the image', 'cp --reflink=never "$1" "$2"', [image, otherImage]);
   await allocate(otherImage, sizeBytes);
 
-  const released = (file: string) => import(`${release}/agents/node/volumes/replicated/${file}`);
-  const Primary: typeof Session =
-    one.released === 'primary' ? (await released('session.ts')).Session : Session;
-  const Other: typeof ReceiverDaemon =
-    one.released === 'other' ? (await released('receiver.ts')).ReceiverDaemon : ReceiverDaemon;
+  const { released = {}, writesThrough, usesNbd = false } = one;
+  const Primary: typeof Session = released.primary
+    ? (await import(`${RELEASED[released.primary]}/session.ts`)).Session
+    : Session;
+  const Other: typeof ReceiverDaemon = released.other
+    ? (await import(`${RELEASED[released.other]}/receiver.ts`)).ReceiverDaemon
+    : ReceiverDaemon;
   const { signal } = new AbortController();
-  const session = await Primary.create(pathsOf(name, 'primary'), sizeBytes, one.writesThrough);
+  const session = await Primary.create(pathsOf(name, 'primary'), sizeBytes, {
+    writesThrough,
+    usesNbd,
+  });
   const other = new Other(pathsOf(name, 'other'));
   const step = { kind: 'start-receiver', link: LINK, primaryKey: session.key } as const;
   await other.start({ ...step, withDigests: false, address: '127.0.0.1', sizeBytes }, signal);
@@ -103,17 +115,25 @@ function pathsOf(name: string, role: Role): VolumePaths {
   return { name: role, copy: `${mountOf(name, role)}/copy`, run, daemons: `${run}.daemons` };
 }
 
-/** An append needs the journal of the file system, and an overwrite only a flush. */
 async function write(name: string, directory: string): Promise<never> {
-  const [log, last] = [await open(`${directory}/log`, 'a'), await open(`${directory}/last`, 'w')];
+  const lanes = await Promise.all(LANES.map((lane) => openLane(directory, lane)));
   await syncDirectory(directory);
   for (let n = 1; ; n++) {
+    await Promise.all(lanes.map((writeRecord) => writeRecord(n)));
+    console.log(name, n);
+  }
+}
+
+/** An append needs the journal of the file system, and an overwrite only a flush. */
+async function openLane(directory: string, lane: number): Promise<(n: number) => Promise<void>> {
+  const log = await open(`${directory}/log${lane}`, 'a');
+  const last = await open(`${directory}/last${lane}`, 'w');
+  return async (n) => {
     await log.write(recordOf(n));
     await log.sync();
     await last.write(recordOf(n), 0, RECORD_BYTES, 0);
     await last.datasync();
-    console.log(name, n);
-  }
+  };
 }
 
 /** A copy that cannot be mounted has none. */
@@ -121,16 +141,21 @@ async function countRecords(name: string, role: Role): Promise<number> {
   const directory = `${mountOf(name, role)}.volume/data`;
   try {
     await runScript('open the copy', OPEN_COPY, diskOf(name, role));
-    const [log, last] = [await readFile(`${directory}/log`), await readFile(`${directory}/last`)];
-    const has = (n: number) =>
-      recordOf(n).equals(log.subarray((n - 1) * RECORD_BYTES, n * RECORD_BYTES));
-    let count = 0;
-    while (has(count + 1)) count++;
-    return Math.min(count, Number.parseInt(last.toString(), 10) || 0);
+    return Math.min(...(await Promise.all(LANES.map((lane) => countInLane(directory, lane)))));
   } catch (error) {
     console.error(`${name} ${role}: ${error}`);
     return 0;
   } finally {
     await runScript('close the copy', 'umount "$1.volume" "$1" || true', [mountOf(name, role)]);
   }
+}
+
+async function countInLane(directory: string, lane: number): Promise<number> {
+  const log = await readFile(`${directory}/log${lane}`);
+  const last = await readFile(`${directory}/last${lane}`, 'utf8');
+  const has = (n: number) =>
+    recordOf(n).equals(log.subarray((n - 1) * RECORD_BYTES, n * RECORD_BYTES));
+  let count = 0;
+  while (has(count + 1)) count++;
+  return Math.min(count, Number.parseInt(last, 10) || 0);
 }
