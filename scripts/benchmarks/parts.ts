@@ -81,6 +81,9 @@ export const PARTS: readonly Part[] = [
   part('volumes', 'Replicated volumes', async ({ quick }) =>
     (await import('./volumes/index.ts')).benchVolumes(quick),
   ),
+  part('volumes-nbd', 'Replicated volumes on NBD devices', async ({ quick }) =>
+    (await import('./volumes/guest.ts')).benchVolumesInGuest(quick),
+  ),
   part('fleet', 'Fleet', async ({ quick }) => (await import('./fleet/index.ts')).benchFleet(quick)),
   part('fleet', 'Fleet: fail-over', async ({ quick }) =>
     (await import('./fleet/index.ts')).benchFleetFailover(quick),

@@ -1,6 +1,4 @@
-/** Rates and fsync latency of a directory on a lab's host, by fio. */
-
-import type { LabCluster } from '../../../src/lab/cluster.ts';
+/** Rates and fsync latency of a directory, by fio. */
 
 export type DiskFigures = {
   readonly writeMibPerSecond: number;
@@ -12,7 +10,6 @@ export type DiskFigures = {
 };
 
 export type FioOptions = {
-  readonly host: string;
   readonly directory: string;
   /** Of the file. */
   readonly name: string;
@@ -27,12 +24,18 @@ type Job = Record<'read' | 'write', { readonly bw: number; readonly iops: number
 const SEQUENTIAL = '--bs=1M --direct=1 --ioengine=libaio --iodepth=4';
 const SCATTERED = '--bs=4k --direct=1 --ioengine=libaio --iodepth=16';
 
-/** The file stays, so that the next one gets blocks that were never written. */
-export async function measureDisk(cluster: LabCluster, options: FioOptions): Promise<DiskFigures> {
-  const { host, directory, name, sizeMib, dropCaches } = options;
+/**
+ * `run` runs a command where the directory is. The file stays, so that the next one gets blocks that
+ * were never written.
+ */
+export async function measureDisk(
+  run: (args: string[]) => Promise<string>,
+  options: FioOptions,
+): Promise<DiskFigures> {
+  const { directory, name, sizeMib, dropCaches } = options;
   const fio = async (flags: string): Promise<Job> => {
     const job = `fio --output-format=json --name=${name} --size=${sizeMib}M ${flags}`;
-    const output = await cluster.onHost(host, [...job.split(' '), `--directory=${directory}`]);
+    const output = await run([...job.split(' '), `--directory=${directory}`]);
     return (JSON.parse(output) as { jobs: [Job] }).jobs[0];
   };
   const { write } = await fio(`--rw=write ${SEQUENTIAL} --end_fsync=1`);

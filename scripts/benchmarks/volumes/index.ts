@@ -36,7 +36,7 @@ export async function benchVolumes(quick: boolean): Promise<Row[]> {
 
 /** The release gets a lab of its own meanwhile. */
 async function speedRows(workload: Workload, rounds: number): Promise<Row[]> {
-  const { program } = await installRelease('0.4.0');
+  const { program } = await installRelease('0.5.0');
   const released = await VolumeLab.start({ name: 'benchvol-old', nodes: 2, program });
   try {
     return [

@@ -48,7 +48,7 @@ export async function startPostgresql(
   storageClassName: string,
   { name = NAME, serviceIp = SERVICE_IP, scale = 1, host }: ServerOptions = {},
 ): Promise<Workload> {
-  await lab.cluster.load(await buildImage());
+  await lab.cluster.load(await buildPostgresqlImage());
   const spec = { clusterIP: serviceIp, selector: { app: name }, ports: [{ port: PORT }] };
   await lab.apply({ apiVersion: 'v1', kind: 'Service', metadata: { name }, spec });
   const readinessProbe = { tcpSocket: { port: PORT }, periodSeconds: 1 };
@@ -72,6 +72,11 @@ export async function pgbench(server: Workload, { clients, seconds }: Load): Pro
     `--client=${clients}`,
     `--time=${seconds}`,
   ]);
+  return tpsOf(output);
+}
+
+/** The transactions per second in pgbench's output. */
+export function tpsOf(output: string): number {
   return Number(/^tps = ([\d.]+)/m.exec(output)?.[1]);
 }
 
@@ -96,7 +101,8 @@ async function runPgbench({ lab, name }: Workload, flags: readonly string[]): Pr
   return lab.cluster.onHost(lab.soundHost, [`${HOME}/bin/pgbench`, ...flags, database]);
 }
 
-async function buildImage(): Promise<Buffer> {
+/** The image `postgresql`, whose /bin/serve keeps its database in /data. */
+export async function buildPostgresqlImage(): Promise<Buffer> {
   const base = busyboxImage(`${NAME}:latest`, await readBusybox(), { script: SERVER });
   return buildImageArchive([await withPostgresql(base)]);
 }
