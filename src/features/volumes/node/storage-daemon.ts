@@ -31,6 +31,15 @@ export type HeldFiles = {
  */
 export const FUSE_DESCRIPTOR = '/dev/fd/3';
 
+/**
+ * QEMU allocates a buffer for each request. By default glibc returns the buffers of parallel
+ * requests to the kernel at once, and faulting them in again doubles the CPU time of large requests.
+ */
+const KEEP_BUFFERS = {
+  MALLOC_MMAP_THRESHOLD_: String(4 * 1024 * 1024),
+  MALLOC_TRIM_THRESHOLD_: String(16 * 1024 * 1024),
+};
+
 const START_POLL_MS = 10;
 const START_POLLS_MAX = 3000;
 
@@ -113,7 +122,7 @@ export class StorageDaemon {
       program: 'sh',
       package: 'dash',
       args: [...launch, 'unshare', '--mount', ...confine, ...command],
-      env: { BUSYBOX: busybox },
+      env: { BUSYBOX: busybox, ...KEEP_BUFFERS },
       once: true,
     });
     await untilListening(this.#daemon, socket);
