@@ -79,13 +79,14 @@ export class FramedStream extends StreamBase {
     stream.onBytes = (bytes) => this.#onBytes(bytes);
     stream.addEventListener('message', ({ data }) => {
       for (const bytes of data instanceof Uint8Array ? [data] : data) this.#onBytes(bytes);
+      this.#maybeEndReading();
     });
     // Events that fired before this constructor ran show only in the stream's status. A reset or a
     // lost connection also closes the remote half, so a closed remote half counts as a clean end
     // only while the stream is alive.
     const alive = stream.status === 'open' || stream.status === 'closing';
     if (alive && stream.remoteWriteStatus === 'closed') this.#onRemoteCloseWrite();
-    if (stream.readableEnded) this.#endReading();
+    this.#maybeEndReading();
     if (!alive) this.#onClose(undefined);
   }
 
@@ -234,6 +235,14 @@ export class FramedStream extends StreamBase {
 
   #onRemoteCloseWrite(): void {
     this.#isEndAnnounced = true;
+  }
+
+  /**
+   * libp2p's protocol negotiation reads ahead, and later puts the surplus back. If the peer closed
+   * its half in between, libp2p has reported the end although those bytes are still to be read.
+   */
+  #maybeEndReading(): void {
+    if (this.#stream.readableEnded && this.#stream.readBufferLength === 0) this.#endReading();
   }
 
   #endReading(): void {
