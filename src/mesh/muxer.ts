@@ -46,6 +46,11 @@ export const YAMUX_PROTOCOL = '/yamux/1.0.0';
 const EARLY_STREAMS_MAX = 64;
 /** A receive window doubles if a grant is used within this many round trips. */
 const GROWTH_ROUND_TRIPS = 4;
+/**
+ * The most memory of the incomplete frame and of the bytes that wait in Noise. The scheduler's
+ * window keeps data far below it, but no window limits the answers to pings or the resets.
+ */
+const WIRE_BYTES_MAX = 64 * 1024 * 1024;
 
 export class Muxer extends AbstractStreamMuxer<MuxedStream> {
   readonly scheduler: FrameScheduler;
@@ -100,9 +105,7 @@ export class Muxer extends AbstractStreamMuxer<MuxedStream> {
 
   /** The memory of the incomplete frame, and of the frames that wait here or in Noise. */
   get heldBytes(): number {
-    const unsentBytes = this.#encrypted.writeBufferLength;
-    const overheadBytes = unsentBytes > 0 ? this.#outputBuffers * BUFFER_OVERHEAD_BYTES : 0;
-    return this.#input.heldBytes + this.scheduler.queuedBytes + unsentBytes + overheadBytes;
+    return this.#wireBytes + this.scheduler.queuedBytes;
   }
 
   onCreateStream(): MuxedStream {
@@ -133,6 +136,12 @@ export class Muxer extends AbstractStreamMuxer<MuxedStream> {
     this.scheduler.send(connectionFrame(FRAME_TYPE.goAway, 0, GO_AWAY.error));
   }
 
+  get #wireBytes(): number {
+    const unsentBytes = this.#encrypted.writeBufferLength;
+    const overheadBytes = unsentBytes > 0 ? this.#outputBuffers * BUFFER_OVERHEAD_BYTES : 0;
+    return this.#input.heldBytes + unsentBytes + overheadBytes;
+  }
+
   #write(bytes: Uint8Array): void {
     this.#outputBuffers = this.#encrypted.writeBufferLength > 0 ? this.#outputBuffers + 1 : 1;
     try {
@@ -147,6 +156,7 @@ export class Muxer extends AbstractStreamMuxer<MuxedStream> {
     // All that these frames cause at once leaves in one message: replies, grants, answers to pings.
     try {
       this.#merger.collect(() => this.#input.push(bytes));
+      if (this.#wireBytes > WIRE_BYTES_MAX) throw new Error('too much data waits');
     } catch (error) {
       this.abort(error as Error);
       this.#encrypted.abort(error as Error);

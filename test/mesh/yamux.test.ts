@@ -179,3 +179,18 @@ t.test('yamux: a peer that gives up the connection breaks its streams', async (t
   await until(() => muxer.status === 'closed');
   t.equal(stream?.status, 'aborted');
 });
+
+t.test('yamux: a peer that sends pings and reads no answers is disconnected', async (t) => {
+  const { muxer, ours, theirs } = await startRawPeer(t);
+  const ping = connectionFrame(FRAME_TYPE.ping, FLAG.syn, PING_ID);
+  // Earlier answers fill the connection almost to the limit.
+  ours.writableNeedsDrain = true;
+  const unreadBytes = 64 * KIB * KIB - KIB;
+  ours.send(new Uint8Array(unreadBytes));
+  theirs.send(joinFrames([ping]));
+  await until(() => ours.writeBufferLength === unreadBytes + HEADER_BYTES);
+  t.equal(muxer.status, 'open');
+  theirs.send(joinFrames(Array.from({ length: 100 }, () => ping)));
+  await until(() => ours.writeBufferLength !== unreadBytes + HEADER_BYTES);
+  t.strictSame([muxer.status, ours.status], ['closed', 'aborted']);
+});
