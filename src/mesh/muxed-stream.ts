@@ -42,6 +42,11 @@ type MuxedStreamOptions = {
  * packet. It is a quarter of the initial window, so the sender always has the other three quarters.
  */
 const GRANT_BYTES = WINDOW_BYTES_INITIAL / 4;
+/**
+ * A payload of this size is granted at once. Its sender may be waiting for the window, and the
+ * withheld quarter would then be a quarter of its throughput.
+ */
+const BULK_BYTES = 16 * 1024;
 /** libp2p resets a stream when more bytes than this wait for a listener. */
 const READ_BUFFER_BYTES_MAX = 4 * 1024 * 1024;
 
@@ -113,7 +118,7 @@ export class MuxedStream extends AbstractStream {
   sendPause(): void {}
 
   sendResume(): void {
-    this.#maybeGrant();
+    this.#maybeGrant(GRANT_BYTES);
   }
 
   #sendPayload(payload: Uint8Array): void {
@@ -133,11 +138,11 @@ export class MuxedStream extends AbstractStream {
     const isIdle = this.readStatus === 'readable' && this.readBufferLength === 0;
     if (isIdle && this.onBytes !== undefined) this.onBytes(payload);
     else this.onData(payload);
-    this.#maybeGrant();
+    this.#maybeGrant(payload.length >= BULK_BYTES ? BULK_BYTES : GRANT_BYTES);
   }
 
-  #maybeGrant(): void {
-    if (this.#receiveWindowBytes - this.#receiveCredit < GRANT_BYTES) return;
+  #maybeGrant(bytesMin: number): void {
+    if (this.#receiveWindowBytes - this.#receiveCredit < bytesMin) return;
     if (this.readStatus === 'paused' || this.remoteWriteStatus === 'closed') return;
     const connection = this.#connection;
     // A sender that uses a grant within a few round trips may be limited by the window.

@@ -107,12 +107,19 @@ t.test('yamux: frames arrive whole, wherever the messages of Noise cut them', as
 
 t.test('yamux: received bytes are granted in large steps, and not while paused', async (t) => {
   const { muxer, exchange } = await startRawPeer(t);
-  t.strictSame(await exchange(open(), data(63 * KIB)), []);
+  const small = Array.from({ length: 7 }, () => data(9 * KIB));
+  t.strictSame(await exchange(open(), ...small), []);
   t.strictSame(await exchange(data(KIB)), [windowUpdate(1, FLAG.ack, 64 * KIB)]);
   muxer.streams[0]?.pause();
   t.strictSame(await exchange(data(256 * KIB)), []);
   muxer.streams[0]?.resume();
   t.strictSame(await exchange(), [windowUpdate(1, 0, 256 * KIB)]);
+});
+
+t.test('yamux: bulk data is granted at once, so that the sender has all its window', async (t) => {
+  const { exchange } = await startRawPeer(t);
+  const grants = await exchange(open(), data(4), data(60 * KIB));
+  t.strictSame(grants, [windowUpdate(1, FLAG.ack, 4 + 60 * KIB)]);
 });
 
 t.test('yamux: a window that is used within a few round trips grows, to its limit', async (t) => {
