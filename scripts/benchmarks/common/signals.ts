@@ -2,18 +2,33 @@
 
 const SIGNALS = ['SIGINT', 'SIGTERM'] as const;
 
-/** Until the result is disposed, SIGINT and SIGTERM call `end`, and then exit with 1. */
-export function endOnSignal(end: () => Promise<void>): Disposable {
-  let isEnding = false;
+/**
+ * Calls `end` once: when the result is disposed, or earlier at SIGINT or SIGTERM. After a signal the
+ * process exits with 1 instead of completing the disposal. The interrupted part fails as soon as its
+ * servers are gone, and the next part would otherwise start a lab just before that exit.
+ */
+export function endAtDisposalOrSignal(end: () => Promise<void>): AsyncDisposable {
+  let ending: Promise<void> | undefined;
+  let exiting: Promise<never> | undefined;
+  const endOnce = () => {
+    ending ??= end();
+    return ending;
+  };
   // A signal to the whole process group arrives twice.
   const interrupted = () => {
-    if (!isEnding) void end().finally(() => process.exit(1));
-    isEnding = true;
+    exiting ??= endOnce()
+      .catch(console.error)
+      .then(() => process.exit(1));
   };
   for (const signal of SIGNALS) process.on(signal, interrupted);
   return {
-    [Symbol.dispose]() {
-      for (const signal of SIGNALS) process.off(signal, interrupted);
+    async [Symbol.asyncDispose]() {
+      try {
+        await endOnce();
+      } finally {
+        await exiting;
+        for (const signal of SIGNALS) process.off(signal, interrupted);
+      }
     },
   };
 }

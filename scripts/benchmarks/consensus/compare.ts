@@ -6,7 +6,7 @@
 import { etcdVersion } from '../common/etcd.ts';
 import { type Hardware, measureHardware, measureSync } from '../common/hardware.ts';
 import { type BenchHosts, startBenchHosts } from '../common/hosts.ts';
-import { endOnSignal } from '../common/signals.ts';
+import { endAtDisposalOrSignal } from '../common/signals.ts';
 import { type LoadFigures, measureLoad, warmUp } from './load.ts';
 import { Group, type GroupOptions, PRODUCTS, type Product } from './peers.ts';
 import { type Call, type Plan, SLOW_SYNC_MS, type Stage } from './plan.ts';
@@ -59,9 +59,8 @@ export async function measureConsensus(
 ): Promise<ConsensusFigures> {
   const lab = await startBenchHosts(options.name, 3);
   const scene: Scene = { ...options, lab, plan, stage: new AsyncDisposableStack() };
-  const end = () => scene.stage.disposeAsync().finally(() => lab.end());
-  using _ = endOnSignal(end);
-  return await measureStages(scene).finally(end);
+  await using _ = endAtDisposalOrSignal(() => scene.stage.disposeAsync().finally(() => lab.end()));
+  return await measureStages(scene);
 }
 
 async function measureStages(scene: Scene): Promise<ConsensusFigures> {

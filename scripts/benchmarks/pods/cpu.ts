@@ -12,6 +12,7 @@ import { buildProgram } from '../common/built-program.ts';
 import { type BenchLabOptions, startBenchLab } from '../common/lab.ts';
 import { isReady } from '../common/pod-watch.ts';
 import { median, type Row } from '../common/report.ts';
+import { endAtDisposalOrSignal } from '../common/signals.ts';
 import { type HostCpu, meterHost } from './host-cpu.ts';
 import { DEADLINE_MS, HOST, PODS, SPEC, Workload } from './workload.ts';
 
@@ -49,7 +50,8 @@ type Round = ReadonlyMap<SideName, HostCpu>;
 export async function benchPodCpu(quick: boolean): Promise<Row[]> {
   const release = (await installRelease(RELEASE)).program;
   const program = await buildProgram();
-  await using cleanup = new AsyncDisposableStack();
+  const cleanup = new AsyncDisposableStack();
+  await using _ = endAtDisposalOrSignal(() => cleanup.disposeAsync());
   const sides = [
     await startSide(cleanup, 'crun', { program, runtime: 'crun' }),
     await startSide(cleanup, 'runc', { program, runtime: 'runc' }),

@@ -13,7 +13,7 @@ import { cpuSecondsOf } from '../common/hosts.ts';
 import { type LoadTarget, runLoad } from '../common/http-load.ts';
 import type { PartOptions, Report } from '../common/part.ts';
 import type { Rate } from '../common/rates.ts';
-import { endOnSignal } from '../common/signals.ts';
+import { endAtDisposalOrSignal } from '../common/signals.ts';
 import { findKubePrograms } from '../kubernetes/kube-apiserver.ts';
 import { type Site, startSites } from './sites.ts';
 import { LOADS, type Load, type Turn, threeNodesTable, WARM_UP } from './table.ts';
@@ -31,8 +31,8 @@ export async function benchThreeNodes({ quick, pathOf }: PartOptions): Promise<R
   await warmUpClient();
   const turns: Turn[] = [];
   for (let round = 0; round < ROUNDS[pace]; round++) {
-    await using cleanup = new AsyncDisposableStack();
-    using _ = endOnSignal(() => cleanup.disposeAsync());
+    const cleanup = new AsyncDisposableStack();
+    await using _ = endAtDisposalOrSignal(() => cleanup.disposeAsync());
     const sites = await startSites(cleanup, programs);
     // Who goes first changes after each pair of rounds, so it does not depend on the first load.
     if (Math.floor(round / FRESH.length) % 2 === 1) sites.reverse();
