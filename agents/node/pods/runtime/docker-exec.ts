@@ -49,7 +49,7 @@ export async function execToEnd(
   const { id, command, outputBytesMax = OUTPUT_BYTES_MAX } = run;
   const options = { command, stdin: false, stdout: true, stderr: true, tty: false };
   const { exec, stream } = await startExec(docker, id, options, { signal, killSignal: 'SIGKILL' });
-  const correct = () => void correctOomScoresAfter(exec, docker.getContainer(id));
+  const correct = () => void correctOomScores(docker.getContainer(id), () => processOf(exec));
   if (run.isProbe) {
     const timer = systemClock.after(PROBE_SCORE_DELAY_MS, correct);
     stream.once('close', () => timer.cancel());
@@ -77,7 +77,7 @@ export async function execSession(
 ): Promise<ExecSession> {
   const how = { signal, killSignal: 'SIGHUP', graceMs: options.tty ? 0 : HANG_UP_MS } as const;
   const { exec, stream } = await startExec(docker, id, options, how);
-  void correctOomScoresAfter(exec, docker.getContainer(id));
+  void correctOomScores(docker.getContainer(id), () => processOf(exec));
   return new DockerSession(stream, {
     tty: options.tty,
     input: options.tty && options.stdin ? terminalInputOf(exec) : undefined,
@@ -290,12 +290,6 @@ async function processOf(exec: Docker.Exec): Promise<ShimProcess | undefined> {
     // Container, command or daemon are gone.
   }
   return undefined;
-}
-
-/** Waits for the start of the exec. One that has ended may have left processes. Never rejects. */
-async function correctOomScoresAfter(exec: Docker.Exec, container: Docker.Container) {
-  await processOf(exec);
-  await correctOomScores(container);
 }
 
 async function terminalInputOf(exec: Docker.Exec): Promise<Writable | undefined> {

@@ -13,12 +13,24 @@ import { cgroupPaths } from '../usage/parse.ts';
 /** A process may fork while its score is written, so the cgroup is searched again. */
 const ROUNDS_MAX = 4;
 
+/** The names under which Docker knows its own runc. */
+const RUNC = ['runc', 'io.containerd.runc.v2'];
+
 const hierarchies = new Hierarchies();
 
-/** Changes all processes of the container that have the shim's score. Never rejects. */
-export async function correctOomScores(container: Docker.Container): Promise<void> {
+/**
+ * After `untilStarted` has resolved, changes all processes of the container that have the shim's
+ * score. Under runc it changes none, since a process there has that score only by its own choice,
+ * as the shims of a nested Docker do. Never rejects.
+ */
+export async function correctOomScores(
+  container: Docker.Container,
+  untilStarted: () => Promise<unknown>,
+): Promise<void> {
   try {
     const { Id, State, HostConfig } = await container.inspect();
+    if (RUNC.includes(HostConfig.Runtime ?? '')) return;
+    await untilStarted();
     const paths = cgroupPaths(await readFile(`/proc/${State.Pid}/cgroup`, 'utf8'), Id);
     const path = paths.get('memory') ?? paths.get('');
     const shim = (await readProcessStat(State.Pid))?.parent;

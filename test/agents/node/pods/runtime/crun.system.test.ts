@@ -1,8 +1,10 @@
 /** Commands in containers under the machine's crun, where it differs from runc. */
 
-import { readFile } from 'node:fs/promises';
+import { readFile, writeFile } from 'node:fs/promises';
 import t from 'tap';
 import { createDockerRuntime } from '../../../../../agents/node/pods/runtime/docker-runtime.ts';
+import { correctOomScores } from '../../../../../agents/node/pods/runtime/exec-oom-score.ts';
+import { readProcessStat } from '../../../../../src/lib/linux/process-stat.ts';
 import { startDockerd, until } from '../../../../support/dockerd.ts';
 
 t.setTimeout(180_000);
@@ -57,4 +59,20 @@ t.test('crun: what a hook or a session leaves running has the OOM score too', as
   const streams = { stdin: false, stdout: true, stderr: true, tty: false };
   await runtime.exec(id, { ...streams, command: leaving(722) }, signal);
   await until("the session's child has it", 30_000, async () => (await scoreOf(722)) === SCORE);
+});
+
+t.test("runc: a process that has chosen the shim's OOM score keeps it", async (t) => {
+  const container = await dockerd.docker.createContainer({
+    Image: 'busybox:1',
+    Cmd: ['sleep', '1000'],
+    HostConfig: { Runtime: 'runc', NetworkMode: 'none', OomScoreAdj: SCORE },
+  });
+  await container.start();
+  const { Pid } = (await container.inspect()).State;
+  const fileOf = (pid: number | undefined) => `/proc/${pid}/oom_score_adj`;
+  // Lowering a score needs a capability that the machine may withhold, so the shim's is raised.
+  for (const pid of [Pid, (await readProcessStat(Pid))?.parent])
+    await writeFile(fileOf(pid), '900');
+  await correctOomScores(container, async () => {});
+  t.equal(Number(await readFile(fileOf(Pid), 'utf8')), 900);
 });
