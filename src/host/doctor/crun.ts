@@ -14,6 +14,7 @@ export type Crun = { readonly path: string; readonly version: string };
 const LOSES_DEVICES = { from: '1.18', until: '1.19' };
 /** Earlier versions refuse the version of the OCI specification that a newer Docker states. */
 const ACCEPTS_ANY_DOCKER = '1.14.3';
+const INSPECT_DEADLINE_MS = 10_000;
 
 /** Undefined unless the program, a name or a path, runs and is crun. */
 export async function versionOfCrun(path: string): Promise<Crun | undefined> {
@@ -44,7 +45,8 @@ export async function tryCrun(
   container: Docker.Container,
   { CgroupDriver }: DockerInfo,
 ): Promise<string | undefined> {
-  const { Id, State } = await container.inspect();
+  const abortSignal = AbortSignal.timeout(INSPECT_DEADLINE_MS);
+  const { Id, State } = await container.inspect({ abortSignal });
   const config = await readOciConfig(Id, State.Pid);
   if (config === undefined) return "Docker's configuration of a container cannot be read";
   const name = `${Id}-crun`;
@@ -58,9 +60,12 @@ export async function tryCrun(
   const driver = CgroupDriver === 'systemd' ? ['--systemd-cgroup'] : [];
   try {
     await writeFile(join(bundle, 'config.json'), JSON.stringify(twin));
-    const args = [`--root=${bundle}/state`, ...driver, 'run', `--bundle=${bundle}`, name];
-    const trial = await tryProgram(crun.path, args);
-    return trial.kind === 'failed' ? trial.complaint : undefined;
+    const flags = [`--root=${bundle}/state`, ...driver];
+    const trial = await tryProgram(crun.path, [...flags, 'run', `--bundle=${bundle}`, name]);
+    if (trial.kind !== 'failed') return undefined;
+    // A crun that was killed at the deadline has left the twin's process and cgroup.
+    await tryProgram(crun.path, [...flags, 'delete', '--force', name]);
+    return trial.complaint;
   } finally {
     await rm(bundle, { recursive: true, force: true });
   }

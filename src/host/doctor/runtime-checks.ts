@@ -15,7 +15,7 @@ const TRIAL_DEADLINE_MS = 60_000;
 const GAIN = 'crun starts pods and runs exec probes with less CPU';
 const RESTART = 'then: systemctl reload docker';
 const BACK_TO_RUNC = `set "default-runtime": "runc" in /etc/docker/daemon.json, ${RESTART}`;
-const BEFORE_UPGRADE = 'this crun cannot run under Docker 25 or newer: upgrade crun before Docker';
+const BEFORE_UPGRADE = 'this crun starts no container under a recent Docker: upgrade crun first';
 
 /** Finds nothing if Docker does not answer, which the check `docker` reports. */
 export async function checkRuntime(socket: string): Promise<Finding[]> {
