@@ -26,7 +26,7 @@ export async function fioRows(workloads: Pair<Workload>, rounds: number): Promis
         measureDisk((args) => lab.cluster.onHost(host, args), { ...onDisk, name: `round${round}` }),
     ]),
   );
-  return [await pathRow(workloads[0], 'fio'), ...diskRows(figures)];
+  return [await pathRow(workloads, 'fio'), ...diskRows(figures)];
 }
 
 /** Removes its servers afterwards. */
@@ -45,7 +45,7 @@ export async function pgbenchRows(labs: Pair<VolumeLab>, rounds: number): Promis
     await start(labs[1], 'replicated', '10.96.54.2'),
   ] as const;
   const servers = [...replicated, local];
-  const rows = [await pathRow(replicated[0], 'pgbench')];
+  const rows = [await pathRow(replicated, 'pgbench')];
   for (const clients of CLIENTS) {
     const runs = servers.map(
       (server) => () => pgbench(server, { clients, seconds: PGBENCH_SECONDS }),
@@ -57,8 +57,17 @@ export async function pgbenchRows(labs: Pair<VolumeLab>, rounds: number): Promis
   return rows;
 }
 
-/** Each volume decides that for itself. */
-async function pathRow(workload: Workload, user: string): Promise<Row> {
+/** Each volume chooses its path for itself. If the two differ, so do their figures. */
+async function pathRow([own, released]: Pair<Workload>, user: string): Promise<Row> {
+  return {
+    what: `the path of the volume of ${user}`,
+    measured: await pathOf(own),
+    peer: `0.5.0: ${await pathOf(released)}`,
+    goal: 'writing through on a fast disk',
+  };
+}
+
+async function pathOf(workload: Workload): Promise<string> {
   const { primary } = await workload.healthy();
   const image = `${COPIES_DIRECTORY}/${workload.volume}/image`;
   const attributes = await workload.lab.cluster.onHost(primary, ['lsattr', '-l', image]);
@@ -66,8 +75,7 @@ async function pathRow(workload: Workload, user: string): Promise<Row> {
   const source = await workload.lab.cluster.onHost(primary, ['findmnt', '-no', 'SOURCE', mount]);
   const device = source.startsWith('/dev/nbd') ? 'NBD device' : 'loop device';
   const mode = attributes.includes('Synchronous_Updates') ? 'writing through' : 'flushing';
-  const goal = 'writing through on a fast disk';
-  return { what: `the path of the volume of ${user}`, measured: `${device}, ${mode}`, goal };
+  return `${device}, ${mode}`;
 }
 
 async function measureVolume(workload: Workload, name: string): Promise<DiskFigures> {
