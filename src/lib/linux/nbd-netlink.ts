@@ -1,9 +1,17 @@
 /**
  * The generic netlink interface of the kernel's NBD client (linux/nbd-netlink.h). Unlike the ioctl
- * interface, it picks a free device atomically, and needs no process to stay behind.
+ * interface, it claims a device atomically, and needs no process to stay behind.
  */
 
-import { attribute, NetlinkSocket, NLM_F_ACK, netlinkMessage, readAttributes } from './netlink.ts';
+import { constants } from 'node:os';
+import {
+  attribute,
+  NetlinkRefusal,
+  NetlinkSocket,
+  NLM_F_ACK,
+  netlinkMessage,
+  readAttributes,
+} from './netlink.ts';
 
 export type NbdConnection = {
   /** A stream socket on which the handshake is done. The kernel takes its own reference. */
@@ -43,12 +51,14 @@ export class NbdNetlink {
   }
 
   /**
-   * Connects a free device, and returns its index. The device is empty until it is given a size. It
-   * has no timeout, and sends neither discards nor requests to write zeros.
+   * Connects a device, which the kernel makes if necessary. Returns false if the device is connected
+   * or open. It is empty until it is given a size. It has no timeout, and sends neither discards nor
+   * requests to write zeros.
    */
-  connect({ fd, backend, blockBytes, sendsFlushes }: NbdConnection): number {
+  maybeConnect(index: number, { fd, backend, blockBytes, sendsFlushes }: NbdConnection): boolean {
     const socket = attribute(SOCKET.item, uint32(SOCKET.fd, fd), true);
     const attributes = [
+      uint32(ATTRIBUTE.index, index),
       uint64(ATTRIBUTE.size, 0),
       uint64(ATTRIBUTE.block, blockBytes),
       uint64(ATTRIBUTE.timeout, 0),
@@ -56,8 +66,13 @@ export class NbdNetlink {
       attribute(ATTRIBUTE.sockets, socket, true),
       text(ATTRIBUTE.backend, backend),
     ];
-    const reply = this.#ask(this.#family, request(COMMAND.connect, attributes));
-    return valueIn(reply, ATTRIBUTE.index).readUInt32LE();
+    try {
+      this.#ask(this.#family, request(COMMAND.connect, attributes));
+      return true;
+    } catch (error) {
+      if (error instanceof NetlinkRefusal && error.errno === constants.errno.EBUSY) return false;
+      throw error;
+    }
   }
 
   /** The kernel refuses this unless the device belongs to `backend`. */

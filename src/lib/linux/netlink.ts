@@ -43,6 +43,16 @@ function load(): NonNullable<typeof calls> {
   };
 }
 
+/** The kernel has answered a request with an error. */
+export class NetlinkRefusal extends SkeinError {
+  readonly errno: number;
+
+  constructor(type: number, errno: number) {
+    super('network-failed', `netlink message ${type}: error ${errno}`);
+    this.errno = errno;
+  }
+}
+
 /**
  * A netlink socket in this process's network namespace. Every method throws network-failed on an
  * error of the kernel.
@@ -73,7 +83,7 @@ export class NetlinkSocket {
       if (end < 0) continue;
       const errno = messages[end]?.type === NLMSG_ERROR ? errorOf(messages[end]) : 0;
       if (errno === 0) return;
-      throw new SkeinError('network-failed', `netlink message ${type}: error ${errno}`);
+      throw new NetlinkRefusal(type, errno);
     }
   }
 

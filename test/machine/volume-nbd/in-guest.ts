@@ -3,7 +3,9 @@
  * of release 0.5.0 is in /host/0.5.0.
  */
 
+import { execFileSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
+import { open } from 'node:fs/promises';
 import { basename } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import t from 'tap';
@@ -54,6 +56,14 @@ async function restart(node: TestNode, agent?: string): Promise<void> {
   await node.start(agent);
 }
 
+/** The node's session, as its next agent would find it. */
+function sessionOf({ directory }: TestNode, name: string): Session {
+  const [copy, run] = [`${directory}/disk/copies/${name}`, `${directory}/run/${name}`];
+  const session = Session.adopt({ name, copy, run, daemons: `${directory}/daemons` });
+  if (session === undefined) throw new Error('the node has no session');
+  return session;
+}
+
 /** Resolves once the node has replaced its session, and has mounted the volume again. */
 function remounted(node: TestNode): Promise<void> {
   const mountedAgain = () => node.events.includes('lost') && node.events.at(-1) === 'mounted';
@@ -89,6 +99,39 @@ t.test(
     );
   },
 );
+
+t.test('volumes: an NBD device that fails its set-up is given back', { timeout: 0 }, async (t) => {
+  const { a, b, volume } = await setUp(t);
+  const device = await deviceOf(await volume.create(SMALL));
+  await volume.close();
+  await sh('mv /dev/$1 /dev/$1.away', device);
+  t.teardown(() => sh('mv /dev/$1.away /dev/$1', device));
+  t.match(await deviceOf(await volume.promote(a)), /^loop/);
+  t.match(JSON.stringify(a.logged), `/dev/${device} is missing`);
+  t.equal(await connectedDevices(), '');
+  await volume.inSync(a, b);
+  await t.resolves(volume.closeAndCheck(a, b));
+});
+
+t.test('volumes: other users of NBD devices do a volume no harm', { timeout: 0 }, async (t) => {
+  const { a, volume } = await setUp(t);
+  a.flushMsMax = -Infinity;
+  await restart(a);
+  const first = await deviceOf(await volume.create(SMALL));
+  t.match(first, /^nbd\d{4}$/, 'the low indexes are left to others');
+
+  await volume.close();
+  await sh('echo write through > /sys/block/$1/queue/write_cache', first);
+  t.equal(await deviceOf(await volume.promote(a)), first);
+  t.equal(setting(first, 'queue/write_cache'), 'write back', 'flushes are turned on again');
+
+  await volume.close();
+  const held = await open(`/dev/${first}`);
+  t.teardown(() => held.close());
+  const second = await deviceOf(await volume.promote(a));
+  t.match(second, /^nbd/);
+  t.not(second, first, 'a device that is open is passed over');
+});
 
 for (const [cache, flushMsMax, spec] of [
   ['write through', Number.MAX_VALUE, { fsType: 'xfs', sizeBytes: 300 * MIB }],
@@ -149,15 +192,11 @@ t.test('volumes: stalled writes wait in order, and for however long', { timeout:
   await until(() => isOnDisk('elsewhere'), 'a write that overtakes both', WAITING);
   t.notOk(await isOnDisk('overlaps'), 'a write waits for one that it overlaps');
 
-  const session = Session.adopt({
-    name: volume.name,
-    copy: '',
-    run: `${a.directory}/run/${volume.name}`,
-  });
-  const activity = session?.device.activity();
+  const session = sessionOf(a, volume.name);
+  const activity = session.device.activity();
   await sh('dd if=/dev/$1 of=/dev/null bs=4k count=1 iflag=direct', device);
-  t.ok(activity?.inFlight);
-  t.equal(session?.device.activity().completed, activity?.completed, 'a read is no progress');
+  t.ok(activity.inFlight);
+  t.equal(session.device.activity().completed, activity.completed, 'a read is no progress');
 
   const stuck = `${device}: Possible stuck request`;
   await delay(KERNEL_TIMER_MS);
@@ -184,6 +223,49 @@ t.test('volumes: reads that go on do not hide a frozen copy', { timeout: 0 }, as
   await t.resolves(writer.goesOn());
   reader.kill();
   await Promise.all([reader.ended, writer.stop()]);
+});
+
+t.test('volumes: a copy that holds up only a flush is dropped', { timeout: 0 }, async (t) => {
+  const { a, b, volume } = await setUp(t);
+  a.flushMsMax = -Infinity;
+  await restart(a);
+  // With this option the volume has no generations, whose next write would reveal the stall.
+  const path = await volume.create({ ...SMALL, mountOptions: ['data=journal'] });
+  const device = `/dev/${await deviceOf(path)}`;
+  await sh('sync -f "$1"; sync "$2"', path, device);
+  const writes = () => sessionOf(a, volume.name).device.activity().writes;
+  const before = writes();
+  await sh('sync "$1"', device);
+  t.equal(writes(), before, 'a flush calls for no new generation');
+
+  // The agent runs in this process, so it cannot flush between the write and the signal.
+  const unusedBlock = ['bs=4k', 'seek=15000', 'count=1', 'oflag=direct', 'status=none'];
+  execFileSync('dd', ['if=/dev/zero', `of=${device}`, ...unusedBlock]);
+  b.signal('receiver', 'SIGSTOP');
+  const flushed = sh('sync "$1"', device);
+  flushed.catch(() => {});
+  await volume.inSync(a);
+  await t.resolves(flushed);
+});
+
+t.test('volumes: a lost connection is no failure of the copy', { timeout: 0 }, async (t) => {
+  const { a, b, volume } = await setUp(t);
+  const path = await volume.create(SMALL);
+  await a.stop();
+  const session = sessionOf(a, volume.name);
+  await session.daemon.execute('block-export-del', { id: 'device', mode: 'hard' });
+  const hasFailed = async () => {
+    await sh('touch "$1/file" && sync "$1/file" || true', path);
+    return session.device.hasFailed();
+  };
+  await until(hasFailed, 'a file system that has stopped', WAITING);
+  await session.checkFileSystem();
+  t.same([session.failed, session.phase], [undefined, 'dead']);
+  session.daemon.handOver();
+  await a.start();
+  await remounted(a);
+  await volume.inSync(a, b);
+  await t.resolves(volume.closeAndCheck(a, b));
 });
 
 t.test(

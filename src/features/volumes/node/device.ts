@@ -20,6 +20,7 @@ export type Activity = {
   readonly inFlight: number;
   /** The requests in flight are stalled if this count does not change. */
   readonly completed: number;
+  /** Changes with each completed write. */
   readonly writes: number;
 };
 
@@ -41,10 +42,14 @@ export type BlockDevice = {
   name(): string | undefined;
   /** Resolves with the file or device that has the volume's blocks, at the size of the graph. */
   expose(): Promise<string>;
-  /** Never blocks. `isWriting` tells that the session itself is waiting for a write or a flush. */
-  activity(isWriting: boolean): Activity;
-  /** True if the kernel's connection has broken, although the daemon may be running. */
+  /** Never blocks. */
+  activity(): Activity;
+  /** Call it at intervals, or `activity` may miss a stalled flush. Never blocks. */
+  watchFlushes(): void;
+  /** True if the daemon has closed the kernel's connection, although it may be running. */
   isCutOff(): boolean;
+  /** False if the kernel has given up its connection, which the daemon may not have noticed. */
+  isConnected(): Promise<boolean>;
   /**
    * Resolves when the kernel has released the file system and everything is flushed. Rejects if a
    * request may have been lost, or if the file system is still in use after RELEASE_MS_MAX.
@@ -59,14 +64,13 @@ export const RELEASE_MS_MAX = 20_000;
 export class Device {
   readonly block: BlockDevice;
   readonly mountPoint: string;
-  #generationsInFlight = 0;
 
   constructor(block: BlockDevice, mountPoint: string) {
     this.block = block;
     this.mountPoint = mountPoint;
   }
 
-  /** Such as /dev/loop3 or /dev/nbd0. */
+  /** Such as /dev/loop3 or /dev/nbd1000. */
   get path(): string {
     return `/dev/${this.block.name()}`;
   }
@@ -77,7 +81,7 @@ export class Device {
   }
 
   activity(): Activity {
-    return this.block.activity(this.#generationsInFlight > 0);
+    return this.block.activity();
   }
 
   /** True if the file system is mounted, but has turned read-only or shut down after an error. */
@@ -91,14 +95,9 @@ export class Device {
     return output !== '' && (await this.isMounted());
   }
 
-  async writeGeneration(owner: Owner, generation: Generation): Promise<PlacedGeneration> {
+  writeGeneration(owner: Owner, generation: Generation): Promise<PlacedGeneration> {
     const place = { mountPoint: this.mountPoint, device: this.path };
-    this.#generationsInFlight++;
-    try {
-      return await writeGeneration({ ...owner, ...place }, generation);
-    } finally {
-      this.#generationsInFlight--;
-    }
+    return writeGeneration({ ...owner, ...place }, generation);
   }
 
   async mount(spec: VolumeSpec, mayBeSmaller: boolean): Promise<void> {
@@ -137,12 +136,14 @@ export class Device {
   }
 }
 
-/** The numbers of reads and writes that a block device has completed. */
-export function readCounters(name: string | undefined): { reads: number; writes: number } {
-  const [reads = 0, , , , writes = 0] = readText(`/sys/block/${name}/stat`)
+/** What a block device has completed. A flush counts as a write of no sectors. */
+export function readCounters(
+  name: string | undefined,
+): Record<'reads' | 'writes' | 'sectorsWritten', number> {
+  const [reads = 0, , , , writes = 0, , sectorsWritten = 0] = readText(`/sys/block/${name}/stat`)
     .split(/\s+/)
     .map(Number);
-  return { reads, writes };
+  return { reads, writes, sectorsWritten };
 }
 
 /** Unmounts `path` without accessing it. */

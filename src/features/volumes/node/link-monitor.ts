@@ -121,6 +121,7 @@ export class LinkMonitor {
 
   #measure(): { readonly elapsedMs: number; readonly isActive: boolean } {
     const { device, daemon, image } = this.session;
+    device.block.watchFlushes();
     const { inFlight, completed } = device.activity();
     const [last, command] = [this.#last, daemon.waitingFor];
     this.#last = { atMs: this.#deps.clock.monotonicMs(), completed, command };

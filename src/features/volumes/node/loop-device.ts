@@ -99,9 +99,16 @@ export class LoopDevice implements BlockDevice {
     return { inFlight, completed: reads + writes, writes };
   }
 
+  /** FUSE counts flushes like other requests. */
+  watchFlushes(): void {}
+
   /** A FUSE connection ends only with its daemon. */
   isCutOff(): boolean {
     return false;
+  }
+
+  async isConnected(): Promise<boolean> {
+    return true;
   }
 
   async release(signal: AbortSignal): Promise<void> {

@@ -10,6 +10,7 @@ import { fileURLToPath } from 'node:url';
 import type { Daemon } from '../../../../agents/node/common/daemon.ts';
 import { DISK_DEADLINE_MS, runScript } from '../../../../agents/node/common/disk-script.ts';
 import { runCommand } from '../../../lib/linux/command.ts';
+import { searchPath } from '../../../lib/linux/find-program.ts';
 import { NETLINK_GENERIC } from '../../../lib/linux/nbd-netlink.ts';
 import { socketsOf } from '../../../lib/linux/process-sockets.ts';
 import { emptyNode, nbdExport, SIZE_BYTES_MAX, topNode } from './block-graph.ts';
@@ -22,6 +23,7 @@ import {
   readCounters,
   readText,
 } from './device.ts';
+import { FlushProbe } from './flush-probe.ts';
 import { Saved, type VolumePaths } from './run-files.ts';
 import { daemonOf, type StorageDaemon } from './storage-daemon.ts';
 import { orderWrites } from './write-order.ts';
@@ -41,16 +43,22 @@ const MAIN = fileURLToPath(new URL('./nbd-main.ts', import.meta.url));
 const EXPORT = 'device';
 
 /**
- * Argument: the device's name.
+ * Arguments: the device's name, and the mode of its cache.
  * - With an I/O scheduler, older kernels may change the tag of a request whose sending a signal has
  *   interrupted. They then take the reply for an error, and drop the connection.
  * - The daemon holds two buffers for each of 16 requests. With the kernel's default of up to 4 MiB
  *   a request, writing back pages to free memory would itself take 128 MiB.
+ * - An earlier user's setting `write through` outlasts its connection, and suppresses all flushes.
  */
 const QUEUE_SCRIPT = `
 set -e
-echo none > /sys/block/$1/queue/scheduler
-echo 256 > /sys/block/$1/queue/max_sectors_kb`;
+[ -b /dev/$1 ] || { echo "/dev/$1 is missing" >&2; exit 1; }
+cd /sys/block/$1/queue
+echo none > scheduler
+echo 256 > max_sectors_kb
+[ "$2" = 'write through' ] && exit
+echo "$2" > write_cache
+grep -qxF "$2" write_cache || { echo "the kernel would send $1 no flushes" >&2; exit 1; }`;
 
 /**
  * Waits until the session's daemon has ended, and disconnects its device. Without that, the
@@ -74,12 +82,13 @@ fi
 /** The supervisor restarts the script until it has succeeded: the file `once` ends the restarts. */
 const DISCONNECTOR_SCRIPT = `trap '' TERM; (${DISCONNECT_SCRIPT}) && : > once`;
 
+const READ_SCRIPT = 'dd if="$1" of=/dev/null bs=4096 count=1 iflag=direct status=none';
+
 /**
  * A device that writes through sends no flush, so its fsync succeeds even without a connection. A
  * broken connection is never replaced, so the read proves that no earlier request was lost.
  */
-const FLUSH_SCRIPT =
-  'file_call fsync "$1" && dd if="$1" of=/dev/null bs=4096 count=1 iflag=direct status=none';
+const FLUSH_SCRIPT = `file_call fsync "$1" && ${READ_SCRIPT}`;
 
 export class NbdDevice implements BlockDevice {
   readonly #owner: NbdOwner;
@@ -87,6 +96,7 @@ export class NbdDevice implements BlockDevice {
   readonly #disconnector: Daemon;
   /** `socket` is the daemon's end of the kernel's connection, such as `socket:[4711]`. */
   readonly #saved: Saved<{ readonly socket?: string }>;
+  readonly #probe = new FlushProbe(() => this.#flushCheaply());
   #name: string | undefined;
 
   constructor(owner: NbdOwner) {
@@ -121,7 +131,8 @@ export class NbdDevice implements BlockDevice {
       throw new Error("cannot tell which of the daemon's sockets leads to the NBD device");
     }
     this.#saved.update({ socket });
-    await runScript('set up NBD', QUEUE_SCRIPT, [`nbd${this.#index()}`]);
+    const cache = writesThrough ? 'write through' : 'write back';
+    await runScript('set up NBD', QUEUE_SCRIPT, [`nbd${this.#index()}`, cache]);
   }
 
   name(): string | undefined {
@@ -138,26 +149,37 @@ export class NbdDevice implements BlockDevice {
 
   /**
    * Reads are served by the local disk, and go on while a link holds up the writes. So they do not
-   * count as progress while a write is in flight. The kernel does not count flushes in flight. A
-   * stalled flush is noticed when the session's next generation waits for its own flush.
+   * count as progress while a write or the probe's flush is in flight.
    */
-  activity(isWriting: boolean): Activity {
+  activity(): Activity {
     const name = this.name();
-    const { reads, writes } = readCounters(name);
+    const { reads, writes, sectorsWritten } = readCounters(name);
     const [reading = 0, writing = 0] = readText(`/sys/block/${name}/inflight`)
       .split(/\s+/)
       .map(Number);
-    const waiting = writing + Number(isWriting);
+    const waiting = writing + Number(this.#probe.isInFlight);
     return {
       inFlight: reading + waiting,
       completed: waiting > 0 ? writes : reads + writes,
-      writes,
+      // If the probe's flush counted as a write, each generation would cause the next.
+      writes: sectorsWritten,
     };
+  }
+
+  watchFlushes(): void {
+    const name = this.name();
+    if (readText(`/sys/block/${name}/queue/write_cache`) !== 'write back') return;
+    this.#probe.maybeStart(readCounters(name).sectorsWritten);
   }
 
   isCutOff(): boolean {
     const { socket } = this.#saved.value;
     return socket !== undefined && !this.#sockets().has(socket);
+  }
+
+  isConnected(): Promise<boolean> {
+    const read = runScript('read the device', READ_SCRIPT, [`/dev/${this.name()}`]);
+    return read.then(() => true).catch(() => false);
   }
 
   async release(signal: AbortSignal): Promise<void> {
@@ -170,6 +192,12 @@ export class NbdDevice implements BlockDevice {
     const args = [this.#messageFile, this.#owner.backend];
     await runScript('disconnect the NBD device', DISCONNECT_SCRIPT, args);
     await this.#disconnector.kill();
+  }
+
+  /** No data depends on this fsync, so it need not start Node.js, as `fileCall` does. */
+  #flushCheaply(): Promise<unknown> {
+    const options = { env: { PATH: searchPath() }, deadlineMs: DISK_DEADLINE_MS };
+    return runCommand('busybox', ['sync', `/dev/${this.name()}`], options);
   }
 
   #sockets(): ReadonlySet<string> {

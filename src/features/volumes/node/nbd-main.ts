@@ -12,8 +12,13 @@
 import { closeSync, constants, existsSync, openSync, writeFileSync } from 'node:fs';
 import { connect, type Socket } from 'node:net';
 import { setTimeout as delay } from 'node:timers/promises';
-import { NbdNetlink } from '../../../lib/linux/nbd-netlink.ts';
+import { type NbdConnection, NbdNetlink } from '../../../lib/linux/nbd-netlink.ts';
 
+/**
+ * The indexes of the volumes' devices. People and scripts take /dev/nbd0 and its neighbours for
+ * theirs, and disconnect or overwrite them without looking. The kernel makes a device on demand.
+ */
+const INDEXES = { first: 1000, last: 4095 };
 /** The sector size that the volumes' file systems are made for. */
 const BLOCK_BYTES = 4096;
 /** The client's flags FIXED_NEWSTYLE and NO_ZEROES, and the option EXPORT_NAME (NBD's proto.md). */
@@ -42,7 +47,7 @@ async function connectDevice(kernel: NbdNetlink, args: readonly string[]): Promi
   const socket = await openExport(path, exportName);
   const { fd } = (socket as Socket & { readonly _handle: { readonly fd: number } })._handle;
   const sendsFlushes = mode !== 'writes-through';
-  const index = kernel.connect({ fd, backend, blockBytes: BLOCK_BYTES, sendsFlushes });
+  const index = connectFree(kernel, { fd, backend, blockBytes: BLOCK_BYTES, sendsFlushes });
   try {
     writeFileSync(messageFile, kernel.disconnectMessage(index));
     if (existsSync(`/sys/block/nbd${index}/backend`)) return;
@@ -51,6 +56,16 @@ async function connectDevice(kernel: NbdNetlink, args: readonly string[]): Promi
     kernel.disconnect(index);
     throw error;
   }
+}
+
+/** Returns the index of the device. */
+function connectFree(kernel: NbdNetlink, connection: NbdConnection): number {
+  for (let index = INDEXES.first; index <= INDEXES.last; index++) {
+    // The kernel would refuse a connected device too, but it would log an error.
+    if (existsSync(`/sys/block/nbd${index}/pid`)) continue;
+    if (kernel.maybeConnect(index, connection)) return index;
+  }
+  throw new Error('all devices are in use');
 }
 
 /** Resolves with a connection on which the next bytes are NBD requests. */

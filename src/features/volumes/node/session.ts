@@ -204,13 +204,17 @@ export class Session {
     return true;
   }
 
-  /** Notes the failure of a file system that has stopped working although its daemon runs. */
+  /**
+   * Notes the failure of a file system that has stopped working although its daemon runs. If the
+   * device has lost its connection, the copy is not at fault, and the daemon is killed instead.
+   */
   async checkFileSystem(): Promise<void> {
     if (!(await this.device.hasFailed())) return;
     // Requests also fail while the daemon is exiting, which is no fault of the copy. In that case
     // this command rejects, and no failure is recorded.
     await this.daemon.execute('query-version');
-    this.noteFailure('file-system');
+    if (await this.device.block.isConnected()) this.noteFailure('file-system');
+    else await this.daemon.kill();
   }
 
   /** Replaces the graph by one with new connections to `peers`. QEMU drains and flushes the old one. */
@@ -234,6 +238,7 @@ export class Session {
       this.links.established(node);
       this.#saved.update({ graph: undefined });
       await this.daemon.execute('blockdev-reopen', { options: [topNode(node)] });
+      // This also makes QEMU 7.2 read the new size of `top`. A write beyond the old size aborts it.
       await this.#tidy(node);
       const links = peers.map(({ link }) => link);
       this.#caughtUp = this.#caughtUp.filter((link) => links.includes(link));
