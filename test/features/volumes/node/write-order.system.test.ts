@@ -3,14 +3,19 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtempSync, readFileSync } from 'node:fs';
-import t from 'tap';
+import t, { type Test } from 'tap';
 import {
   nbdExport,
   SIZE_BYTES_MAX,
   sized,
   topNode,
 } from '../../../../src/features/volumes/node/block-graph.ts';
-import { endJob } from '../../../../src/features/volumes/node/block-jobs.ts';
+import {
+  addBitmap,
+  endJob,
+  runBackup,
+  tidy,
+} from '../../../../src/features/volumes/node/block-jobs.ts';
 import { shareFile } from '../../../../src/features/volumes/node/run-files.ts';
 import {
   makeRunDirectory,
@@ -20,23 +25,21 @@ import { orderWrites } from '../../../../src/features/volumes/node/write-order.t
 import { until } from '../../../support/until.ts';
 import { MIB, sh } from './rig.ts';
 
-t.test('volumes: a write waits for a write that it overlaps, and for no other', async (t) => {
+const socket = (name: string) => ({ type: 'unix', path: `/run/sockets/${name}` });
+
+/** A daemon with the filter, and a second daemon as its other copy. */
+async function setUp(t: Test) {
   const root = mkdtempSync('/tmp/rv');
-  const paths = {
-    name: 'pvc-1',
-    copy: `${root}/run`,
-    run: `${root}/run`,
-    daemons: `${root}/daemons`,
-  };
-  const own = new StorageDaemon(paths, paths.run, 'own');
-  const other = new StorageDaemon(paths, paths.run, 'other');
+  const run = `${root}/run`;
+  const paths = { name: 'pvc-1', copy: run, run, daemons: `${root}/daemons` };
+  const own = new StorageDaemon(paths, run, 'own');
+  const other = new StorageDaemon(paths, run, 'other');
   t.teardown(async () => {
     await Promise.all([own.kill(), other.kill()]);
     await sh('rm -rf --one-file-system "$1"', root);
   });
-  await makeRunDirectory(paths, paths.run);
-  await shareFile(`${paths.run}/image`, '\0'.repeat(2 * MIB));
-  const socket = (name: string) => ({ type: 'unix', path: `/run/sockets/${name}` });
+  await makeRunDirectory(paths, run);
+  for (const file of ['image', 'clone']) await shareFile(`${run}/${file}`, '\0'.repeat(2 * MIB));
   const empty = { driver: 'null-co', 'node-name': 'empty', size: SIZE_BYTES_MAX };
   await other.start([
     ['blockdev', empty],
@@ -49,32 +52,56 @@ t.test('volumes: a write waits for a write that it overlaps, and for no other', 
     ['nbd-server', { addr: socket('own') }],
   ]);
   await own.execute('block-export-add', nbdExport('own', await orderWrites(own)));
-  const children = [
-    sized('file', { driver: 'file', filename: '/copy/image' }, 2 * MIB),
-    sized('link', { driver: 'nbd', server: socket('other'), export: 'other' }, 2 * MIB),
-  ];
-  await own.execute('blockdev-add', {
-    driver: 'quorum',
-    'node-name': 'graph',
-    'vote-threshold': 2,
-    children,
-  });
-  // The order must outlast what a session does at each change of its links.
-  await endJob(own);
-  await own.execute('blockdev-reopen', { options: [topNode('graph')] });
 
+  /** Does what a session does at each change of its links or its size. */
+  async function connect(name: string, sizeBytes: number): Promise<void> {
+    const children = [
+      sized(`${name}-own`, { driver: 'file', filename: '/copy/image', locking: 'off' }, sizeBytes),
+      sized(`${name}-1`, { driver: 'nbd', server: socket('other'), export: 'other' }, sizeBytes),
+    ];
+    await endJob(own);
+    const quorum = { driver: 'quorum', 'vote-threshold': 2, 'read-pattern': 'fifo' };
+    await own.execute('blockdev-add', { ...quorum, 'node-name': name, children });
+    await own.execute('blockdev-reopen', { options: [topNode(name)] });
+    await tidy(own, name);
+  }
+
+  /** Starts the writes at once. Each is a pattern, an offset and a length. */
+  function write(...writes: string[]): Promise<unknown> {
+    const commands = writes.flatMap((one) => ['-c', `aio_write -P ${one}`]);
+    const url = `nbd+unix:///own?socket=${run}/sockets/own`;
+    return once(spawn('qemu-io', ['-f', 'raw', ...commands, '-c', 'aio_flush', url]), 'close');
+  }
+
+  const byteAt = (offset: number, file = 'image') => readFileSync(`${run}/${file}`)[offset];
+  return { own, other, connect, write, byteAt };
+}
+
+t.test('volumes: a write waits for a write that it overlaps, and for no other', async (t) => {
+  const { other, connect, write, byteAt } = await setUp(t);
+  await connect('graph1', 2 * MIB);
   const frozen = other.pid() ?? Number.NaN;
   process.kill(frozen, 'SIGSTOP');
-  const writes = ['-P 1 0 4k', '-P 2 0 4k', '-P 3 1M 4k'].flatMap((one) => [
-    '-c',
-    `aio_write ${one}`,
-  ]);
-  const url = `nbd+unix:///own?socket=${paths.run}/sockets/own`;
-  const ended = once(spawn('qemu-io', ['-f', 'raw', ...writes, '-c', 'aio_flush', url]), 'close');
-  const byteAt = (offset: number) => readFileSync(`${paths.run}/image`)[offset];
+  const ended = write('1 0 4k', '2 0 4k', '3 1M 4k');
   await until(() => byteAt(0) !== 0 && byteAt(MIB) === 3, 'the first write and the last');
   t.equal(byteAt(0), 1, 'the second write waits until every copy has the first');
   process.kill(frozen, 'SIGCONT');
   await ended;
   t.equal(byteAt(0), 2);
+});
+
+t.test('volumes: a graph below the filter grows, and is copied by a job', async (t) => {
+  const { own, connect, write, byteAt } = await setUp(t);
+  await connect('graph1', MIB);
+  await write('1 0 4k');
+  await connect('graph2', 2 * MIB);
+  await addBitmap(own, 'graph2');
+  await write('2 1M 4k');
+  t.same([byteAt(0), byteAt(MIB)], [1, 2]);
+
+  const clone = sized('target3', { driver: 'file', filename: '/copy/clone' }, 2 * MIB);
+  await own.execute('blockdev-add', clone);
+  const job = { source: 'graph2', target: 'target3', bytesPerSecond: 100 * MIB };
+  t.equal(await runBackup(own, { ...job, signal: new AbortController().signal }), undefined);
+  t.equal(byteAt(MIB, 'clone'), 2);
 });
