@@ -45,7 +45,9 @@ const step = {
   primaryKey: session.key,
   withDigests: false,
 } as const;
-await receiver.start({ ...step, address: '127.0.0.1', sizeBytes: SIZE_BYTES }, signal);
+// A receiver takes a random port, so each needs an address of its own.
+const address = `127.0.${Number(isReleased) + 1}.${Number(writesThrough) + 1}`;
+await receiver.start({ ...step, address, sizeBytes: SIZE_BYTES }, signal);
 const peer = receiver.observe();
 invariant(peer !== undefined, 'a receiver that has started is there', { name });
 await session.connect(SIZE_BYTES, [peer], signal);

@@ -97,7 +97,9 @@ async function serve(name: string, one: Case): Promise<string> {
   });
   const other = new Other(pathsOf(name, 'other'));
   const step = { kind: 'start-receiver', link: LINK, primaryKey: session.key } as const;
-  await other.start({ ...step, withDigests: false, address: '127.0.0.1', sizeBytes }, signal);
+  // A receiver takes a random port, so each needs an address of its own.
+  const address = `127.0.1.${Object.keys(CASES).indexOf(name) + 1}`;
+  await other.start({ ...step, withDigests: false, address, sizeBytes }, signal);
   const peer = other.observe();
   invariant(peer !== undefined, 'a receiver that has started is there', { name });
   await session.connect(sizeBytes, [peer], signal);
