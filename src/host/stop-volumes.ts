@@ -1,7 +1,9 @@
 /** Unmounts replicated volumes, and local volumes with an enforced size. Their data is kept. */
 
 import { readdir } from 'node:fs/promises';
+import { join } from 'node:path';
 import { Daemon } from '../../agents/node/common/daemon.ts';
+import { disconnectNbd } from '../../agents/node/common/nbd-disconnect.ts';
 import { RUN_DIRECTORY } from '../../agents/node/common/replicated-prerequisites.ts';
 import { mountedImages } from '../../agents/node/common/volume-directory.ts';
 import { abortableWait } from '../lib/async.ts';
@@ -31,11 +33,17 @@ export async function stopVolumes(directory: string, flushMs: number = FLUSH_MS)
   );
   await abortableWait(flushed, AbortSignal.timeout(flushMs)).catch(() => {});
   const names = await readdir(RUN_DIRECTORY).catch(ifMissing([]));
-  await Promise.all(names.map((name) => new Daemon(`volume-${name}-session`).kill()));
+  await Promise.all(names.map(endSession));
   await flushed;
   const left = [...(await points()), ...pointsWithin(await readMounts(), RUN_DIRECTORY)];
   for (const point of left) await unmount(point);
   await removeTree(RUN_DIRECTORY);
+}
+
+async function endSession(name: string): Promise<void> {
+  await new Daemon(`volume-${name}-session`).kill();
+  // The program that normally does this may have been killed.
+  await disconnectNbd(join(RUN_DIRECTORY, name, 'session'));
 }
 
 async function unmount(point: string): Promise<void> {

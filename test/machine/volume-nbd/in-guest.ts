@@ -303,6 +303,20 @@ t.test(
     t.match(JSON.stringify(a.logged), 'the device has lost its connection');
     await volume.inSync(a, b);
     t.same(await second.missingIn(path), []);
+
+    const third = await stalledWriter('third');
+    await a.daemons('disconnector')[0]?.kill();
+    a.signal('session', 'SIGKILL');
+    b.signal('receiver', 'SIGCONT');
+    await a.start();
+    await t.resolves(third.ended, "also if the disconnector's supervisor was killed");
+    await remounted(a);
+    await volume.inSync(a, b);
+    t.same(await third.missingIn(path), []);
+
+    await a.daemons('disconnector')[0]?.kill();
+    const isRevived = () => a.daemons('disconnector')[0]?.isAlive() === true;
+    await t.resolves(until(isRevived, 'a new disconnector', WAITING));
     await t.resolves(volume.closeAndCheck(a, b));
     t.equal(await connectedDevices(), '');
   },

@@ -55,6 +55,8 @@ export type BlockDevice = {
    * request may have been lost, or if the file system is still in use after RELEASE_MS_MAX.
    */
   release(signal: AbortSignal): Promise<void>;
+  /** Call it at intervals, also after the daemon's end, or requests may wait for the daemon forever. */
+  guard(): Promise<void>;
   /** Removes what is left once the daemon has ended. All requests fail from then on. */
   remove(): Promise<void>;
 };

@@ -119,6 +119,9 @@ export class LoopDevice implements BlockDevice {
     await runScript('flush', 'file_call fsync "$1"', [this.#file]);
   }
 
+  /** FUSE fails the requests of a daemon that has ended. */
+  async guard(): Promise<void> {}
+
   async remove(): Promise<void> {
     await detach(this.#file);
     await detach(`${this.#file}.control`);

@@ -4,14 +4,11 @@
  */
 
 import { readdirSync } from 'node:fs';
-import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import type { Daemon } from '../../../../agents/node/common/daemon.ts';
 import { DISK_DEADLINE_MS, runScript } from '../../../../agents/node/common/disk-script.ts';
 import { runCommand } from '../../../lib/linux/command.ts';
 import { searchPath } from '../../../lib/linux/find-program.ts';
-import { NETLINK_GENERIC } from '../../../lib/linux/nbd-netlink.ts';
 import { socketsOf } from '../../../lib/linux/process-sockets.ts';
 import { emptyNode, nbdExport, SIZE_BYTES_MAX, topNode } from './block-graph.ts';
 import { SERVER_SOCKET } from './block-jobs.ts';
@@ -23,9 +20,10 @@ import {
   readCounters,
   readText,
 } from './device.ts';
+import { Disconnector } from './disconnector.ts';
 import { FlushProbe } from './flush-probe.ts';
 import { Saved, type VolumePaths } from './run-files.ts';
-import { daemonOf, type StorageDaemon } from './storage-daemon.ts';
+import type { StorageDaemon } from './storage-daemon.ts';
 import { orderWrites } from './write-order.ts';
 
 export type NbdOwner = {
@@ -60,28 +58,6 @@ echo 256 > max_sectors_kb
 echo "$2" > write_cache
 grep -qxF "$2" write_cache || { echo "the kernel would send $1 no flushes" >&2; exit 1; }`;
 
-/**
- * Waits until the session's daemon has ended, and disconnects its device. Without that, the
- * requests that were in flight would wait forever, and with them the processes that made them.
- *
- * Arguments: the message file, and the backend. The daemon holds a lock on the message file for as
- * long as it lives. The file has the netlink message, and is emptied once that is sent, because the
- * device may then get another owner. The script uses no file of Skein, which may have been replaced
- * by an older release in the meantime.
- */
-const DISCONNECT_SCRIPT = `
-trap '' TERM
-[ -e "$1" ] || exit 0
-exec 8< "$1"
-flock 8 || exit
-if grep -qsxF "$2" /sys/block/nbd*/backend; then
-  socat -u - SOCKET-SENDTO:16:3:${NETLINK_GENERIC}:x00000000000000000000 <&8 || exit
-fi
-: > /proc/self/fd/8`;
-
-/** The supervisor restarts the script until it has succeeded: the file `once` ends the restarts. */
-const DISCONNECTOR_SCRIPT = `trap '' TERM; (${DISCONNECT_SCRIPT}) && : > once`;
-
 const READ_SCRIPT = 'dd if="$1" of=/dev/null bs=4096 count=1 iflag=direct status=none';
 
 /**
@@ -92,8 +68,7 @@ const FLUSH_SCRIPT = `file_call fsync "$1" && ${READ_SCRIPT}`;
 
 export class NbdDevice implements BlockDevice {
   readonly #owner: NbdOwner;
-  readonly #messageFile: string;
-  readonly #disconnector: Daemon;
+  readonly #disconnector: Disconnector;
   /** `socket` is the daemon's end of the kernel's connection, such as `socket:[4711]`. */
   readonly #saved: Saved<{ readonly socket?: string }>;
   readonly #probe = new FlushProbe(() => this.#flushCheaply());
@@ -101,8 +76,7 @@ export class NbdDevice implements BlockDevice {
 
   constructor(owner: NbdOwner) {
     this.#owner = owner;
-    this.#messageFile = join(owner.directory, 'disconnect');
-    this.#disconnector = daemonOf(owner.paths, 'disconnector');
+    this.#disconnector = new Disconnector(owner.paths, owner.directory);
     this.#saved = new Saved(join(owner.directory, 'nbd.json'), {});
   }
 
@@ -112,20 +86,18 @@ export class NbdDevice implements BlockDevice {
    */
   async start({ options, empty, writesThrough }: DeviceStart): Promise<void> {
     const { daemon, directory, backend } = this.#owner;
-    await writeFile(this.#messageFile, '', { mode: 0o600 });
+    const { messageFile } = this.#disconnector;
+    await this.#disconnector.prepare(backend);
     // An export cannot be resized, so it has the largest size. The device's size limits requests.
     await daemon.start(
       [['blockdev', emptyNode(empty, SIZE_BYTES_MAX)], ['blockdev', topNode(empty)], ...options],
-      { lockFile: this.#messageFile },
+      { lockFile: messageFile },
     );
     await daemon.execute('block-export-add', nbdExport(EXPORT, await orderWrites(daemon)));
-    const args = ['-c', DISCONNECTOR_SCRIPT, 'sh', this.#messageFile, backend];
-    // Release 0.5.0 leaves the directory of a disconnector, with its file `once`.
-    await this.#disconnector.stop();
-    await this.#disconnector.ensure({ program: 'sh', package: 'dash', args });
+    await this.#disconnector.start();
     const before = this.#sockets();
     const mode = writesThrough ? 'writes-through' : 'flushes';
-    await this.#run('connect', [join(directory, SERVER_SOCKET), EXPORT, mode, this.#messageFile]);
+    await this.#run('connect', [join(directory, SERVER_SOCKET), EXPORT, mode, messageFile]);
     const [socket, ...more] = this.#sockets().difference(before);
     if (socket === undefined || more.length > 0) {
       throw new Error("cannot tell which of the daemon's sockets leads to the NBD device");
@@ -187,11 +159,12 @@ export class NbdDevice implements BlockDevice {
     await runScript('flush', FLUSH_SCRIPT, [`/dev/nbd${this.#index()}`]);
   }
 
-  /** The disconnector has normally disconnected the device by now, and the script then sends nothing. */
-  async remove(): Promise<void> {
-    const args = [this.#messageFile, this.#owner.backend];
-    await runScript('disconnect the NBD device', DISCONNECT_SCRIPT, args);
-    await this.#disconnector.kill();
+  guard(): Promise<void> {
+    return this.#disconnector.revive();
+  }
+
+  remove(): Promise<void> {
+    return this.#disconnector.finish();
   }
 
   /** No data depends on this fsync, so it need not start Node.js, as `fileCall` does. */

@@ -136,6 +136,9 @@ export class VolumeKeeper {
       if (isDead || epoch > running.step.generation.epoch) running.abort.abort();
     }
     if (isDead || (receiver?.isRunning === false && receiver.link > 0)) this.#deps.wake();
+    await monitor?.session.device.block.guard().catch((error: unknown) => {
+      this.#deps.log.warn({ error: messageOf(error) }, 'cannot restart the NBD disconnector');
+    });
     if (monitor && !isDead) return monitor.check(running !== undefined);
     return monitor || receiver || running ? IDLE_CHECK_MS : CHECK_INTERVAL_MS;
   }
