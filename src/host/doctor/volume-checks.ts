@@ -42,7 +42,7 @@ export async function checkVolumes(): Promise<Finding[]> {
 /** Both kinds of device work, so neither is worth a warning. */
 async function describeDevice(): Promise<Finding> {
   const why = await whyNoNbd('look');
-  const device = why === undefined ? 'with NBD devices' : `with the slower loop devices: ${why}`;
+  const device = why === undefined ? 'with NBD devices' : `with loop devices: ${why}`;
   return { level: 'ok', detail: `${ALL_WORK}, ${device}` };
 }
 
