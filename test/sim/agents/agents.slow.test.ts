@@ -3,6 +3,7 @@
  * faults.
  */
 
+import { createHook } from 'node:async_hooks';
 import { createHash } from 'node:crypto';
 import t from 'tap';
 import { tryMutant } from '../mutation-run.ts';
@@ -61,6 +62,20 @@ t.test('sim: runs of a cluster are deterministic, with and without a trace', asy
     return hash.digest('hex');
   };
   t.equal(await story(), await story());
+});
+
+t.test('sim: a cluster waits for no real file, whose timing would change the run', async (t) => {
+  const requests = new Set<string>();
+  const hook = createHook({
+    init(_id, type) {
+      const stack = type.startsWith('FSREQ') ? (new Error().stack ?? '') : '';
+      // Only the modules of the simulated product have this suffix.
+      const caller = stack.split('\n').find((line) => line.includes('?copy='));
+      if (caller !== undefined) requests.add(caller.trim());
+    },
+  }).enable();
+  await runCluster(2, { seconds: SECONDS }).finally(() => hook.disable());
+  t.same([...requests], []);
 });
 
 t.test('sim: a pod with a fencing lease is killed, then replaced', async (t) => {

@@ -5,8 +5,8 @@
 
 import { failure } from '../../machine/fs-shim.ts';
 
-// Code that is not simulated gets the real functions, which do not find the simulation's paths.
-export * from 'node:fs/promises';
+// No real function is passed on, because the time that real I/O takes would change the run.
+export { constants } from 'node:fs/promises';
 
 const files = new Map<string, Buffer>();
 /** The machine's files that agents read. */
@@ -58,9 +58,24 @@ export async function rm(path: string): Promise<void> {
   }
 }
 
-export async function open(path: string): Promise<never> {
+async function findNothing(path: string): Promise<never> {
   throw failure('ENOENT', path);
 }
+
+export {
+  findNothing as access,
+  findNothing as lchown,
+  findNothing as lstat,
+  findNothing as mkdtemp,
+  findNothing as open,
+  findNothing as opendir,
+  findNothing as readlink,
+  findNothing as realpath,
+  findNothing as rmdir,
+  findNothing as stat,
+  findNothing as symlink,
+  findNothing as unlink,
+};
 
 /** A disk with free space. */
 export async function statfs() {
