@@ -8,7 +8,7 @@ import { messageOf } from '../src/lib/errors.ts';
 import { endOnSignal } from '../test/e2e/support/interruption.ts';
 import { installRelease, LAST_RELEASE } from '../test/e2e/support/releases.ts';
 import { EVENTS, type EventKind, eventOf, type SiteEvent } from '../test/reference-site/events.ts';
-import { MACHINES } from '../test/reference-site/machines.ts';
+import { MACHINES, NODES } from '../test/reference-site/machines.ts';
 import { keepEvidence, play } from '../test/reference-site/play.ts';
 import { formatReactions } from '../test/reference-site/reaction-table.ts';
 import { observe, type Scene } from '../test/reference-site/scene.ts';
@@ -156,7 +156,7 @@ async function playAll(): Promise<void> {
   say(origin);
   const release = releaseFlag ? await installRelease(LAST_RELEASE) : undefined;
   scene = await observe(
-    await Site.up(name, say, { program: release?.program, faults: true }),
+    await Site.up(name, say, { program: release?.program, keepsPrograms: true, faults: true }),
     (line) => say(`    ${line}`),
   );
   await scene.observer.calibrate();
@@ -174,6 +174,9 @@ async function playAll(): Promise<void> {
     await play(scene, step);
   }
   await scene.observer.reports();
+  const { cluster } = scene.site;
+  const versionOf = async (node: string) => `${node} ${(await cluster.report(node)).version}`;
+  say(`versions at the end: ${(await Promise.all(NODES.map(versionOf))).join(', ')}`);
 }
 
 /** A lab that `scripts/up --site` has started lacks the shim. */

@@ -5,7 +5,7 @@ import { fileURLToPath } from 'node:url';
 import { faultsIn } from '../../src/cli/status-verdict.ts';
 import { isAlive } from '../../src/faults/signals.ts';
 import { releaseDataDisk } from '../../src/lab/data-disk.ts';
-import { labUp, type Report } from '../../src/lab/index.ts';
+import { labUp, type Report, readState } from '../../src/lab/index.ts';
 import type { LabPlan } from '../../src/lab/plan.ts';
 import { onLab } from '../../src/lab/session.ts';
 import { loadLab } from '../../src/lab/state.ts';
@@ -27,6 +27,8 @@ export type WaysOut = {
 export type SiteOptions = {
   /** The `skein` of all machines. Default: that of the tests. */
   readonly program?: string | undefined;
+  /** The hosts of a lab that exists keep their programs, which may differ. Default false. */
+  readonly keepsPrograms?: boolean;
   /** Gives a new lab the shim for faults of disks and clocks. Default false. */
   readonly faults?: boolean;
   /** Moves the new site into another network, before it joins its hub. Default: it stays. */
@@ -67,7 +69,9 @@ export class Site {
 
   /** Starts the lab `name`, or completes it. Resolves when the shop answers. */
   static async up(name: string, report: Report, options: SiteOptions = {}): Promise<Site> {
-    const { program = SKEIN, faults = false } = options;
+    const { faults = false, keepsPrograms = false } = options;
+    const isKept = keepsPrograms && (await readState(name)) !== undefined;
+    const program = isKept ? undefined : (options.program ?? SKEIN);
     report('starting two replicas, a witness, a worker behind NAT and a hub');
     await labUp({ ...TOPOLOGY, name, program, faults, report: (line) => report(`  ${line}`) });
     const { plan } = await loadLab(name);
