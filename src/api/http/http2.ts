@@ -30,11 +30,15 @@ export type Http2Options = {
 /** As in Go's server. A client that needs more opens another connection. */
 const STREAMS_MAX = 250;
 /**
- * Node's HTTP/2 library has these two limits built in, and counts bytes after compression. It ends
- * the connection, and reports an oversized header like any other violation of the protocol.
+ * A connection ends if its client cancels more requests than this in a second. Node's default of
+ * 33 a second hits a controller that restarts its watches, or whose requests time out.
  */
-const UNREADABLE =
-  'an HTTP/2 client has sent a header of more than 64 KiB, headers of more than 144 KiB, or malformed frames; for a token of more than about 75 KiB use HTTP/1.1, which DISABLE_HTTP2=1 selects in kubectl';
+const CANCELS_PER_SECOND_MAX = 1000;
+/**
+ * Node's HTTP/2 library has the two limits of headers built in, and counts bytes after compression.
+ * It ends the connection, and reports all of these causes as the same error.
+ */
+const UNREADABLE = `an HTTP/2 client has sent a header of more than 64 KiB, headers of more than 144 KiB, or malformed frames, or has cancelled more than ${CANCELS_PER_SECOND_MAX} requests in a second; for a token of more than about 75 KiB use HTTP/1.1, which DISABLE_HTTP2=1 selects in kubectl`;
 /**
  * Flow-control windows: bytes that a client may send of one body, and of all together, before they
  * are read.
@@ -59,7 +63,7 @@ const ABANDONED_BYTES_MAX = (SESSION_MEMORY_MAX * 1e6) / 2;
  */
 const REJECTED_STREAMS_MAX = STREAMS_MAX;
 /** See `destroyStream`. */
-const CLOSED_WHILE_WRITING = new Error('the stream has closed before its last write completed');
+const UNFINISHED = new Error('the stream has ended before its response was written');
 
 /** The connections of one server. */
 export class Http2Connections {
@@ -78,6 +82,8 @@ export class Http2Connections {
       maxSessionRejectedStreams: REJECTED_STREAMS_MAX,
       // `allowPauses` sends a ping at the end of a stream, and Node drops pings beyond this limit.
       maxOutstandingPings: STREAMS_MAX,
+      streamResetBurst: CANCELS_PER_SECOND_MAX,
+      streamResetRate: CANCELS_PER_SECOND_MAX,
       maxHeaderListPairs: HEADERS_MAX,
       settings: {
         maxConcurrentStreams: STREAMS_MAX,
@@ -192,15 +198,18 @@ function destroyIfClosed(this: ServerHttp2Stream): void {
 }
 
 /**
- * If a request's body has been read, Node destroys the stream while the last write of the response
- * is still pending. When that write completes, Node creates an error that nobody receives, unless
- * the stream has an error already. Its stack trace would cost more than parsing a small body.
- * A test in `http2-leaks.test.ts` fails if Node ceases to behave like this.
+ * Gives a stream an error if it is destroyed before its response is written, for two reasons:
+ * - Without an error, Node resets an open stream with NO_ERROR. Some clients then take the part of
+ *   the body that they have received for the whole.
+ * - If a request's body has been read, Node destroys the closed stream while the last write of the
+ *   response is still pending. When that write completes, Node creates an error that nobody
+ *   receives, unless the stream has an error already. Its stack trace would cost more than parsing
+ *   a small body. A test in `http2-leaks.test.ts` fails if Node ceases to behave like this.
  */
 function destroyStream(this: ServerHttp2Stream, error?: Error): ServerHttp2Stream {
-  const isWriting = this.closed && this.writableLength > 0;
+  const isUnfinished = this.writableLength > 0 || !(this.closed || this.writableEnded);
   const { destroy }: ServerHttp2Stream = Object.getPrototypeOf(this);
-  return destroy.call(this, error ?? (isWriting ? CLOSED_WHILE_WRITING : undefined));
+  return destroy.call(this, error ?? (isUnfinished ? UNFINISHED : undefined));
 }
 
 function ignore(): void {}

@@ -12,6 +12,7 @@ import {
 } from 'node:http2';
 import { type AddressInfo, createConnection, createServer } from 'node:net';
 import { text } from 'node:stream/consumers';
+import { setTimeout as delay } from 'node:timers/promises';
 import type { TLSSocket } from 'node:tls';
 import t, { type Test } from 'tap';
 import { readBody } from '../../../src/api/http/body.ts';
@@ -95,6 +96,37 @@ t.test(
     t.equal(streams[0]?.destroyed, true);
   },
 );
+
+t.test('http2: a response that is cut short ends with an error code', async (t) => {
+  const ways: Record<string, (response: ServerResponse) => void> = {
+    'while it is written': (response) => response.write(LARGE),
+    'after its last write': (response) => response.end(LARGE),
+  };
+  for (const [when, write] of Object.entries(ways)) {
+    const responses: ServerResponse[] = [];
+    const session = await connectTo(t, (response) => {
+      responses.push(response);
+      write(response);
+    });
+    const stream = session.request({ ':path': '/large' }).on('error', () => undefined);
+    await once(stream, 'response');
+    responses[0]?.destroy();
+    await new Promise((resolve) => stream.resume().once('close', resolve));
+    t.equal(stream.rstCode, constants.NGHTTP2_INTERNAL_ERROR, when);
+  }
+});
+
+t.test('http2: a client may cancel hundreds of watches every second', async (t) => {
+  const session = await connectTo(t, (response) => response.write('{}'));
+  const [rounds, watches, roundMs] = [20, 100, 200];
+  for (let round = 0; round < rounds && !session.destroyed; round++) {
+    const cancel = () => abandon(session, constants.NGHTTP2_CANCEL);
+    // The library measures the rate by the machine's clock.
+    await Promise.all([delay(roundMs), ...Array.from({ length: watches }, cancel)]);
+  }
+  const [{ ':status': status }] = await once(session.request({ ':path': '/' }), 'response');
+  t.equal(status, 200);
+});
 
 t.test('http2: a connection is retired before cancelled responses use up its memory', async (t) => {
   const session = await connectTo(t, (response) => response.end(LARGE));
