@@ -103,7 +103,8 @@ export async function containerTests(t: Test, k: Kubectl): Promise<void> {
     t.equal((await k.run('exec pair -c calm -- hostname')).trim(), 'pair');
     const absent = await k.try(['exec talker -- absent']);
     t.equal(absent.code, 126);
-    t.match(absent.stdout, /exec: "absent": executable file not found/);
+    // The first wording is runc's, and the second crun's.
+    t.match(absent.stdout, /(exec: "absent": executable file|executable file `absent`) not found/);
     t.match(await k.fails('exec talker -c nobody -- true'), /container nobody is not valid/);
   });
 
