@@ -65,16 +65,18 @@ t.test('sim: runs of a cluster are deterministic, with and without a trace', asy
 });
 
 t.test('sim: a cluster waits for no real file, whose timing would change the run', async (t) => {
-  const requests = new Set<string>();
+  const [requests, promises] = [new Set<string>(), new Set<string>()];
   const hook = createHook({
     init(_id, type) {
-      const stack = type.startsWith('FSREQ') ? (new Error().stack ?? '') : '';
+      const isWanted = type.startsWith('FSREQ') || (type === 'PROMISE' && promises.size === 0);
+      const stack = isWanted ? (new Error().stack ?? '') : '';
       // Only the modules of the simulated product have this suffix.
       const caller = stack.split('\n').find((line) => line.includes('?copy='));
-      if (caller !== undefined) requests.add(caller.trim());
+      if (caller !== undefined) (type === 'PROMISE' ? promises : requests).add(caller.trim());
     },
   }).enable();
   await runCluster(2, { seconds: SECONDS }).finally(() => hook.disable());
+  t.equal(promises.size, 1, 'the hook recognizes calls from the simulated product');
   t.same([...requests], []);
 });
 

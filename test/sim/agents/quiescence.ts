@@ -78,18 +78,14 @@ function amissWithReplicas({ view }: Settled): string | undefined {
     if ((status?.readyReplicas ?? 0) !== ready) return `the status of ${metadata.name} is old`;
   }
   for (const { metadata, spec } of view.list('statefulsets')) {
-    const has = view.list('pods').filter((pod) => controllerUid(pod) === metadata.uid).length;
-    const { replicas = 1 } = spec;
-    // A pod of a deleted set with the same name may wait for a machine that has failed. As in
-    // Kubernetes, the failed creation of that member also ends the creation of the later ones.
-    const isOfFormerSet = (pod: Pod) =>
-      isMember(pod) &&
-      controllerUid(pod) !== metadata.uid &&
-      pod.metadata.name?.replace(/-\d+$/, '') === metadata.name &&
-      Number(pod.metadata.name?.split('-').at(-1)) < replicas;
-    if (view.list('pods').some(isOfFormerSet)) continue;
-    // Beyond its size there may be members on machines that have failed.
-    if (has < replicas) return `StatefulSet ${metadata.name} has ${has} of ${replicas} pods`;
+    for (let ordinal = 0; ordinal < (spec.replicas ?? 1); ordinal++) {
+      const name = `${metadata.name}-${ordinal}`;
+      const pod = view.list('pods').find((one) => one.metadata.name === name);
+      if (pod === undefined) return `StatefulSet ${metadata.name} has no pod ${name}`;
+      // A pod of a deleted set with the same name may wait for a machine that has failed. As in
+      // Kubernetes, the failed creation of that member also ends the creation of the later ones.
+      if (controllerUid(pod) !== metadata.uid) break;
+    }
   }
   for (const { metadata, spec, status } of view.list('deployments')) {
     // A Deployment whose pods never become ready does not finish its rollout.
