@@ -31,6 +31,8 @@ const LARGE = Buffer.alloc(16 * 1024 * 1024);
 /** This many large bodies are more than a connection may hold. */
 const LARGE_BODIES = 20;
 const IDLE_MS = 1000;
+/** Cancellations that are allowed only if they are spread over half a minute. */
+const FLOOD = 30_000;
 
 /** `/` has an empty response; `respond` writes all others. */
 async function connectTo(
@@ -126,6 +128,20 @@ t.test('http2: a client may cancel hundreds of watches every second', async (t) 
   }
   const [{ ':status': status }] = await once(session.request({ ':path': '/' }), 'response');
   t.equal(status, 200);
+});
+
+t.test('http2: a flood of cancellations ends the connection', async (t) => {
+  const session = await connectTo(t, (response) => response.write('{}'));
+  const closed = new Promise((resolve) => session.once('close', resolve));
+  const open = () => session.request({ ':path': '/flood' }).on('error', () => undefined);
+  for (let sent = 0; sent < FLOOD && !session.closed && !session.destroyed; ) {
+    const streams = Array.from({ length: 100 }, open);
+    sent += streams.length;
+    const answered = streams.map((stream) => new Promise((done) => stream.once('response', done)));
+    await Promise.race([closed, Promise.all(answered)]);
+    for (const stream of streams) stream.close(constants.NGHTTP2_CANCEL);
+  }
+  t.ok(session.closed || session.destroyed);
 });
 
 t.test('http2: a connection is retired before cancelled responses use up its memory', async (t) => {
