@@ -5,14 +5,16 @@
 
 import { execFileSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
-import { open } from 'node:fs/promises';
+import { open, rm, symlink } from 'node:fs/promises';
 import { basename } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import t from 'tap';
 import { VOLUME_SPACE } from '../../../agents/common/volume-space.ts';
+import { RUN_DIRECTORY } from '../../../agents/node/common/replicated-prerequisites.ts';
 import { Qmp } from '../../../src/features/volumes/node/qmp.ts';
 import { Session } from '../../../src/features/volumes/node/session.ts';
 import { checkVolumes } from '../../../src/host/doctor/volume-checks.ts';
+import { stopVolumes } from '../../../src/host/stop-volumes.ts';
 import { startProgram } from '../../../src/lib/linux/program.ts';
 import { MIB, setUp, sh, type TestNode } from '../../features/volumes/node/rig.ts';
 import { Writer } from '../../features/volumes/node/writer.ts';
@@ -318,6 +320,34 @@ t.test(
     const isRevived = () => a.daemons('disconnector')[0]?.isAlive() === true;
     await t.resolves(until(isRevived, 'a new disconnector', WAITING));
     await t.resolves(volume.closeAndCheck(a, b));
+    t.equal(await connectedDevices(), '');
+  },
+);
+
+t.test(
+  'volumes: stopping a node frees a device without a disconnector',
+  { timeout: 0 },
+  async (t) => {
+    const { a, b, volume } = await setUp(t);
+    const path = await volume.create(SMALL);
+    const [writer, device] = [new Writer(path), await deviceOf(path)];
+    await writer.goesOn();
+    await a.stop();
+    b.signal('receiver', 'SIGSTOP');
+    await until(() => writesInFlight(device) > 0, 'a stalled write', WAITING);
+    await a.daemons('disconnector')[0]?.kill();
+    // `stopVolumes` looks in the directories of a real node.
+    const links = {
+      [RUN_DIRECTORY]: 'run',
+      '/run/skein-daemons': 'daemons',
+      [`${a.directory}/replicated`]: 'disk/copies',
+    };
+    for (const [link, target] of Object.entries(links)) {
+      await symlink(`${a.directory}/${target}`, link);
+      t.teardown(() => rm(link, { force: true }));
+    }
+    await stopVolumes(a.directory, 200);
+    await t.resolves(writer.ended);
     t.equal(await connectedDevices(), '');
   },
 );

@@ -65,6 +65,8 @@ export class VolumeKeeper {
   #isWithheld = false;
   #monitor: LinkMonitor | undefined;
   #running: Running | undefined;
+  /** Why the last restart of the NBD disconnector failed. Kept so that a cause is logged once. */
+  #guardError: string | undefined;
 
   /** Adopts the volume's daemons that are already running. */
   constructor(deps: KeeperDeps, paths: VolumePaths) {
@@ -136,9 +138,11 @@ export class VolumeKeeper {
       if (isDead || epoch > running.step.generation.epoch) running.abort.abort();
     }
     if (isDead || (receiver?.isRunning === false && receiver.link > 0)) this.#deps.wake();
-    await monitor?.session.device.block.guard().catch((error: unknown) => {
-      this.#deps.log.warn({ error: messageOf(error) }, 'cannot restart the NBD disconnector');
-    });
+    const error = await monitor?.session.device.block.guard().then(() => undefined, messageOf);
+    if (error !== undefined && error !== this.#guardError) {
+      this.#deps.log.warn({ error }, 'cannot restart the NBD disconnector');
+    }
+    this.#guardError = error;
     if (monitor && !isDead) return monitor.check(running !== undefined);
     return monitor || receiver || running ? IDLE_CHECK_MS : CHECK_INTERVAL_MS;
   }
