@@ -138,13 +138,17 @@ async function cpuPercent(
   return (100 * ((await cpuSecondsOf([pid])) - before)) / ((performance.now() - startMs) / 1000);
 }
 
-/** Deletes a pod and creates it again, by turns, so that tables and the overview's counts change. */
+/**
+ * Deletes pods in the first half of the time, and creates them again in the second. The overview
+ * counts once a second, so it could miss a pod that is deleted and created within each second.
+ */
 function changePods(target: LoadTarget, seconds: number): Promise<void> {
-  const count = 2 * Math.ceil((seconds * CHANGES_PER_SECOND) / 2);
-  return load(target, { connections: 1, count, perSecond: CHANGES_PER_SECOND }, (index) =>
-    index % 2 === 0
-      ? { method: 'DELETE', path: `${PODS}/web-${index >> 1}` }
-      : { method: 'POST', path: PODS, body: pod(index >> 1) },
+  const pods = Math.ceil((seconds * CHANGES_PER_SECOND) / 2);
+  const options = { connections: 1, count: 2 * pods, perSecond: CHANGES_PER_SECOND };
+  return load(target, options, (index) =>
+    index < pods
+      ? { method: 'DELETE', path: `${PODS}/web-${index}` }
+      : { method: 'POST', path: PODS, body: pod(index - pods) },
   );
 }
 
