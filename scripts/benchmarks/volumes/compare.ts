@@ -42,14 +42,19 @@ export function pgbenchRow(clients: number, rates: Samples<number>): Row {
   };
 }
 
-/** Resolves with the samples of each of `runs`. */
+/**
+ * Resolves with the samples of each of `runs`. The first two change places in every round, because
+ * the last one, on the bare disk, may leave work behind that slows the next.
+ */
 export async function inTurns<T>(
   rounds: number,
   runs: readonly ((round: number) => Promise<T>)[],
 ): Promise<T[][]> {
   const samples = runs.map((): T[] => []);
   for (let round = 0; round < rounds; round++) {
-    for (const [index, run] of runs.entries()) samples[index]?.push(await run(round));
+    const turns = [...runs.entries()];
+    if (round % 2 === 1) turns.unshift(...turns.splice(1, 1));
+    for (const [index, run] of turns) samples[index]?.push(await run(round));
   }
   return samples;
 }

@@ -24,7 +24,7 @@ export async function benchVolumesInGuest(quick: boolean): Promise<Row[]> {
     await guest.run('modprobe -a fuse loop nbd xfs; docker load', await buildPostgresqlImage());
     const local = await guest.run('mkdir -m 777 /var/tmp/local; echo /var/tmp/local');
     const localServer = await startServer(guest, local, 5000);
-    const rounds = quick ? 1 : 3;
+    const rounds = quick ? 1 : 4;
     const rows: Row[] = [];
     for (const [index, [mode, words]] of Object.entries(MODES).entries()) {
       const volumes = [

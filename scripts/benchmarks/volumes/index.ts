@@ -12,7 +12,9 @@ import { limitRow } from '../common/limits.ts';
 import { type Row, rowsTable } from '../common/report.ts';
 import { fioRows, pgbenchRows } from './speed.ts';
 
-const FIO = { sizeMib: 512 };
+const ROUNDS = 8;
+/** Each round of fio leaves a file. */
+const FIO = { sizeMib: 1024 };
 
 export async function benchVolumes(quick: boolean): Promise<Row[]> {
   const lab = await VolumeLab.start({ name: 'benchvolumes', program: await buildProgram() });
@@ -21,7 +23,7 @@ export async function benchVolumes(quick: boolean): Promise<Row[]> {
     const workload = await Workload.start(lab, 'fio', FIO);
     await workload.healthy();
     rows.push(await memoryRow(workload, 'idle'));
-    rows.push(...(await speedRows(workload, quick ? 1 : 3)));
+    rows.push(...(await speedRows(workload, quick ? 1 : ROUNDS)));
     rows.push(await memoryRow(workload, 'after fio'));
     rows.push(...(await idleRows(workload, quick ? 2 : 20)));
     rows.push(...(await pauseRows(lab)));
