@@ -19,10 +19,10 @@ const KILL_PROXY = 'pids=$(pidof haproxy); kill -STOP $pids && kill -9 $pids';
 
 const powerCut: Fault = (cluster, owner) => cluster.kill(owner, true);
 const OF_API: Readonly<Record<string, Fault>> = {
-  'its process is killed': (cluster, owner) => cluster.kill(owner),
-  'its process freezes': (cluster, owner) => cluster.pause(owner, true),
-  'it is cut off': (cluster, owner) => cluster.isolate(owner),
-  'its host loses power': powerCut,
+  "the owner's process is killed": (cluster, owner) => cluster.kill(owner),
+  "the owner's process freezes": (cluster, owner) => cluster.pause(owner, true),
+  'the owner is cut off': (cluster, owner) => cluster.isolate(owner),
+  'the owner loses power': powerCut,
 };
 
 /** Gives the cluster an API address and a pool, and causes each fault at their owners. */

@@ -43,8 +43,8 @@ export function pgbenchRow(clients: number, rates: Samples<number>): Row {
 }
 
 /**
- * Resolves with the samples of each of `runs`. The first two change places in every round, because
- * the last one, on the bare disk, may leave work behind that slows the next.
+ * Resolves with the samples of each of `runs`. The last run, on the bare disk, may leave work behind
+ * that slows the first run of the next round. So the first two runs change places in every round.
  */
 export async function inTurns<T>(
   rounds: number,

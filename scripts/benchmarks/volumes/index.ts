@@ -13,7 +13,7 @@ import { type Row, rowsTable } from '../common/report.ts';
 import { fioRows, pgbenchRows } from './speed.ts';
 
 const ROUNDS = 8;
-/** Each round of fio leaves a file. */
+/** Each round of fio leaves a file of 96 MiB, so the volume needs room for ROUNDS of those files. */
 const FIO = { sizeMib: 1024 };
 
 export async function benchVolumes(quick: boolean): Promise<Row[]> {
