@@ -38,10 +38,10 @@ const FLOOD = 30_000;
 async function connectTo(
   t: Test,
   respond: (response: ServerResponse) => void,
-  clock = new VirtualClock(),
+  { clock = new VirtualClock(), refusals = [] as unknown[] } = {},
 ): Promise<ClientHttp2Session> {
   const connections = new Http2Connections({
-    logRefusal: () => undefined,
+    logRefusal: (refusal) => void refusals.push(refusal),
     idleMs: IDLE_MS,
     clock,
     onRequest: (request, response) => (request.url === '/' ? response.end() : respond(response)),
@@ -131,7 +131,8 @@ t.test('http2: a client may cancel hundreds of watches every second', async (t) 
 });
 
 t.test('http2: a flood of cancellations ends the connection', async (t) => {
-  const session = await connectTo(t, (response) => response.write('{}'));
+  const refusals: unknown[] = [];
+  const session = await connectTo(t, (response) => response.write('{}'), { refusals });
   const closed = new Promise((resolve) => session.once('close', resolve));
   const open = () => session.request({ ':path': '/flood' }).on('error', () => undefined);
   for (let sent = 0; sent < FLOOD && !session.closed && !session.destroyed; ) {
@@ -142,6 +143,8 @@ t.test('http2: a flood of cancellations ends the connection', async (t) => {
     for (const stream of streams) stream.close(constants.NGHTTP2_CANCEL);
   }
   t.ok(session.closed || session.destroyed);
+  await until(() => refusals.length > 0, 'a log entry');
+  t.match(refusals, [{ problem: /cancelled more than 1000 requests/ }]);
 });
 
 t.test('http2: a connection is retired before cancelled responses use up its memory', async (t) => {
@@ -201,7 +204,7 @@ t.test('http2: a connection that was in use at its first timeout closes when idl
   const closed = Promise.withResolvers<void>();
   const respond = (response: ServerResponse) =>
     void response.writeHead(200).once('close', closed.resolve);
-  const session = await connectTo(t, respond, clock);
+  const session = await connectTo(t, respond, { clock });
   const quiet = session.request({ ':path': '/quiet' });
   await once(quiet, 'response');
   clock.advance(1.5 * IDLE_MS);

@@ -41,7 +41,7 @@ t.test('largest inputs: lists and selections of many objects', async (t) => {
     'by 500 requirements': { path: labels(many(500, (n) => `n!=w${n}`).join()) },
     'by a field': { path: '?fieldSelector=spec.nodeName%3Dnone' },
     'a page that finds nothing': { path: `?limit=10&${labels('none').slice(1)}` },
-    'deleted for show': { path: '?dryRun=All', method: 'DELETE' },
+    'deleted in a dry run': { path: '?dryRun=All', method: 'DELETE' },
     deleted: { path: '?gracePeriodSeconds=0', method: 'DELETE' },
   };
   for (const [how, { path = '', ...ask }] of Object.entries(asks)) {

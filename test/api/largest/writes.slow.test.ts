@@ -253,7 +253,7 @@ t.test('largest inputs: bodies with the most values', async (t) => {
       wanted: [400, /duplicate entries for key/],
     },
     // A list that the object lacks is taken as a whole, and does not count as merged items.
-    '200,000 first finalizers': {
+    '200,000 finalizers for an object with none': {
       ...patch('strategic-merge-patch+json', { metadata: { finalizers: many(200_000, String) } }),
       wanted: [422, /is invalid/],
     },

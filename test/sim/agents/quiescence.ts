@@ -81,7 +81,7 @@ function amissWithReplicas({ view }: Settled): string | undefined {
     for (let ordinal = 0; ordinal < (spec.replicas ?? 1); ordinal++) {
       const name = `${metadata.name}-${ordinal}`;
       const pod = view.list('pods').find((one) => one.metadata.name === name);
-      if (pod === undefined) return `StatefulSet ${metadata.name} has no pod ${name}`;
+      if (!(pod && isMember(pod))) return `StatefulSet ${metadata.name} has no pod ${name}`;
       // A pod of a deleted set with the same name may wait for a machine that has failed. As in
       // Kubernetes, the failed creation of that member also ends the creation of the later ones.
       if (controllerUid(pod) !== metadata.uid) break;
