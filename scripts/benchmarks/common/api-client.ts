@@ -70,6 +70,13 @@ export class ApiClient {
       }
       throw new Error('the watch ended');
     } catch (error) {
+      // A replica's API connections are reset if its process stands still for 4 s, which happens when
+      // a thousand workers share its cores. Like Kubernetes' clients, this one then lists again. The
+      // list fails if the server has ended.
+      if ((error as NodeJS.ErrnoException).code === 'ECONNRESET') {
+        console.error(`the watch of ${path} was reset, and starts again`);
+        return await this.watchUntil(path, isDone);
+      }
       throw new Error(`waiting for ${path}: ${messageOf(error)}`);
     } finally {
       // The end of a response that nobody reads any more is reported as an error.
