@@ -1,9 +1,8 @@
 /** Plays one step at the site, with all checks after it, and keeps the evidence of a failure. */
 
-import { copyFile, glob, mkdtemp, writeFile } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
+import { writeFile } from 'node:fs/promises';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { labRoot } from '../../src/lab/index.ts';
+import { keepLabLogs } from '../../scripts/lib/lab-logs.ts';
 import { TestCluster } from '../e2e/support/cluster.ts';
 import { eventOf, type Sequel } from './events.ts';
 import { MACHINES } from './machines.ts';
@@ -61,10 +60,7 @@ export async function play(
 
 /** Copies the logs of the lab `name` and the state of its site. Returns the new directory. */
 export async function keepEvidence(name: string): Promise<string> {
-  const [cwd, kept] = [`${labRoot()}/${name}`, await mkdtemp(`${tmpdir()}/skein-${name}-`)];
-  for await (const file of glob('*/*.log', { cwd })) {
-    await copyFile(`${cwd}/${file}`, `${kept}/${file.replace('/', '-')}`);
-  }
+  const kept = await keepLabLogs(name);
   const cluster = await TestCluster.open(name);
   const host = await cluster.leaderNow();
   for (const [file, args] of Object.entries(EVIDENCE)) {

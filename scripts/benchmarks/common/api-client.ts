@@ -31,10 +31,15 @@ const POLL_MS = 250;
 export class ApiClient {
   readonly #target: LoadTarget;
   readonly #deadlineMs: number;
+  readonly #onReset: ((path: string) => void) | undefined;
   readonly #agent = new Agent({ keepAlive: true });
 
-  /** `deadlineMs` ends each request and each wait. */
-  constructor(target: LoadTarget, deadlineMs = DEADLINE_MS) {
+  /**
+   * `deadlineMs` ends each request and each wait. If the server resets the connection of a watch,
+   * the wait fails, unless `onReset` is given: then the client reports the reset and lists again.
+   */
+  constructor(target: LoadTarget, deadlineMs = DEADLINE_MS, onReset?: (path: string) => void) {
+    this.#onReset = onReset;
     this.#target = target;
     this.#deadlineMs = deadlineMs;
   }
@@ -51,8 +56,25 @@ export class ApiClient {
 
   /** Lists and watches the collection at `path` until its objects satisfy `isDone`. */
   async watchUntil(path: string, isDone: (objects: Listed[]) => boolean): Promise<void> {
+    const endMs = performance.now() + this.#deadlineMs;
+    for (;;) {
+      try {
+        if (await this.#watch(path, isDone)) return;
+      } catch (cause) {
+        const isReset = (cause as NodeJS.ErrnoException).code === 'ECONNRESET';
+        if (!isReset || this.#onReset === undefined) {
+          throw new Error(`waiting for ${path}: ${messageOf(cause)}`, { cause });
+        }
+        this.#onReset(path);
+      }
+      if (performance.now() > endMs) throw new Error(`waiting for ${path}: the time is over`);
+    }
+  }
+
+  /** Resolves with false if the watch has fallen behind the server's window of events. */
+  async #watch(path: string, isDone: (objects: Listed[]) => boolean): Promise<boolean> {
     const { metadata, items } = JSON.parse(await this.send('GET', path)) as List;
-    if (isDone(items)) return;
+    if (isDone(items)) return true;
     const objects = new Map(items.map((object) => [object.metadata.name, object]));
     const timeout = `timeoutSeconds=${Math.ceil(this.#deadlineMs / 1000)}`;
     const query = `${path.includes('?') ? '&' : '?'}watch=true&${timeout}`;
@@ -60,24 +82,13 @@ export class ApiClient {
     try {
       for await (const line of createInterface({ input })) {
         const { type, object } = JSON.parse(line) as { type?: string; object: Listed };
-        // The watch has fallen behind the server's window of events.
-        if (type === 'ERROR' && line.includes('"code":410'))
-          return await this.watchUntil(path, isDone);
+        if (type === 'ERROR' && line.includes('"code":410')) return false;
         if (type === undefined || type === 'ERROR') throw new Error(line);
         if (type === 'DELETED') objects.delete(object.metadata.name);
         else objects.set(object.metadata.name, object);
-        if (isDone([...objects.values()])) return;
+        if (isDone([...objects.values()])) return true;
       }
       throw new Error('the watch ended');
-    } catch (error) {
-      // A replica's API connections are reset if its process stands still for 4 s, which happens when
-      // a thousand workers share its cores. Like Kubernetes' clients, this one then lists again. The
-      // list fails if the server has ended.
-      if ((error as NodeJS.ErrnoException).code === 'ECONNRESET') {
-        console.error(`the watch of ${path} was reset, and starts again`);
-        return await this.watchUntil(path, isDone);
-      }
-      throw new Error(`waiting for ${path}: ${messageOf(error)}`);
     } finally {
       // The end of a response that nobody reads any more is reported as an error.
       input.on('error', () => {}).destroy();

@@ -28,6 +28,10 @@ export type SkeinFigures = {
   readonly zone: ZoneLoss;
   readonly nodesBack: Cost;
   readonly podsBackMs: number;
+  /** Raft terms that began after the comparison of schedulers. */
+  readonly elections: number;
+  /** How often a replica reset the connection of the benchmark's watch. */
+  readonly resets: number;
 };
 
 export type ScaleFigures = Size & SkeinFigures & { readonly kubernetes: Cost };
@@ -116,6 +120,8 @@ const LINES: readonly Line[] = [
   ['memory of the leader with them', (one) => `${count(one.leaderMib)} MiB`],
   ['memory of a real worker before', (one) => `${count(one.workerMib.before)} MiB`, '110 MiB'],
   ['with those pods on other nodes', (one) => `${count(one.workerMib.after)} MiB`, 'the same'],
+  ['elections while nodes fail and pods start', ({ elections }) => count(elections), '0'],
+  ['resets of the connection of a watch', ({ resets }) => count(resets), '0'],
 ];
 
 /** A column for each size. */

@@ -4,11 +4,12 @@ import { readFile } from 'node:fs/promises';
 import { setTimeout as pause } from 'node:timers/promises';
 import { labHollow } from '../../../src/lab/index.ts';
 import type { Node } from '../../../src/resources/generated/kinds.ts';
+import { keepLabLogs } from '../../lib/lab-logs.ts';
 import { ApiClient } from '../common/api-client.ts';
 import { buildProgram } from '../common/built-program.ts';
 import type { LoadTarget } from '../common/http-load.ts';
-import { startBenchLab } from '../common/lab.ts';
-import { checkRoles, rolesOf } from '../common/roles.ts';
+import { type BenchLab, startBenchLab } from '../common/lab.ts';
+import { checkRoles, type Roles, rolesOf } from '../common/roles.ts';
 import { findControlPlane } from '../kubernetes/control-plane.ts';
 import type { NetworkBenchOptions } from '../network/part.ts';
 import {
@@ -40,7 +41,11 @@ import {
 } from './workload.ts';
 
 type Pace = (typeof PACES)[keyof typeof PACES];
-type Stage = Scene & { readonly target: LoadTarget; readonly workerPid: number };
+type Stage = Scene & {
+  readonly target: LoadTarget;
+  readonly roles: Roles;
+  readonly skeinPid: BenchLab['skeinPid'];
+};
 
 const LAB = 'benchscale';
 const REAL_WORKER = 'node4';
@@ -70,29 +75,40 @@ export async function benchScale(
   return `Peer: ${programs.versions}.\n\n${scaleTable(all)}`;
 }
 
-/** The leader serves the requests. Also resolves with the hollow workers' Nodes. */
+/** The first leader serves the requests. Also resolves with the hollow workers' Nodes. */
 async function measureLab(program: string, size: Size, pace: Pace) {
   const lab = await startBenchLab(LAB, 3, { program, workers: 1, flags: FLAGS });
   try {
     const roles = await rolesOf(LAB);
     const pids = await Promise.all([roles.leader, ...roles.voters].map(lab.skeinPid));
     const target = lab.target(Number(roles.leader.slice('node'.length)) - 1);
-    const client = new ApiClient(target, DEADLINE_MS);
+    let resets = 0;
+    const client = new ApiClient(target, DEADLINE_MS, (path) => {
+      resets += 1;
+      console.log(`the connection of the watch of ${path} was reset`);
+    });
     try {
-      const workerPid = await lab.skeinPid(REAL_WORKER);
-      const figures = await measure({ lab: LAB, client, pids, target, workerPid }, size, pace);
-      await checkRoles(LAB, roles);
+      const stage = { lab: LAB, client, pids, target, roles, skeinPid: lab.skeinPid };
+      const figures = { ...(await measure(stage, size, pace)), resets };
       return { figures, nodes: JSON.parse(await client.send('GET', HOLLOW_NODES)).items as Node[] };
     } finally {
       client.close();
     }
+  } catch (error) {
+    console.error(`The logs of the nodes are in ${await keepLabLogs(LAB)}`);
+    throw error;
   } finally {
     await lab.end();
   }
 }
 
-async function measure(stage: Stage, size: Size, pace: Pace): Promise<SkeinFigures> {
-  const { client, pids, target, workerPid } = stage;
+async function measure(
+  stage: Stage,
+  size: Size,
+  pace: Pace,
+): Promise<Omit<SkeinFigures, 'resets'>> {
+  const { client, pids, target, roles, skeinPid } = stage;
+  const workerPid = await skeinPid(REAL_WORKER);
   const { nodes, pods } = size;
   const step = async <T>(what: string, work: () => Promise<T>): Promise<T> => {
     await calmDown(pids);
@@ -114,6 +130,8 @@ async function measure(stage: Stage, size: Size, pace: Pace): Promise<SkeinFigur
   }
   await schedule(client, target, WARM_UP_PODS);
   const scheduling = await timed('scheduling', () => schedule(client, target, scheduledOf(size)));
+  // The figures up to here tell the leader from its followers. The later ones add up all replicas.
+  await checkRoles(LAB, roles);
   await client.send('DELETE', `${PODS}?gracePeriodSeconds=0`);
   const few = podsAtFaults(size);
   const run = async (wanted: number, had: number) => {
@@ -125,9 +143,22 @@ async function measure(stage: Stage, size: Size, pace: Pace): Promise<SkeinFigur
   const back = await step('power cut', () => measurePowerCut(stage, few));
   const running = await timed('all pods', () => run(pods, few));
   const after = await step("a worker's memory", () => residentMib(workerPid));
-  const leaderMib = await residentMib(pids[0] ?? 0);
+  const { leader, term } = await rolesOf(LAB);
+  const leaderMib = await residentMib(await skeinPid(leader));
+  const elections = term - roles.term;
   const workerMib = { before, after };
-  return { join, idle, deadNodeMs, scheduling, running, workerMib, leaderMib, zone, ...back };
+  return {
+    join,
+    idle,
+    deadNodeMs,
+    scheduling,
+    running,
+    workerMib,
+    leaderMib,
+    zone,
+    elections,
+    ...back,
+  };
 }
 
 async function residentMib(pid: number): Promise<number> {
