@@ -13,8 +13,10 @@ import type { KubeObject } from '../../resources/types.ts';
 import type { StoredObject } from '../../store/types.ts';
 import { formOf } from '../objects/versions.ts';
 import { encodeProtobuf, watchFrame } from '../protobuf/envelope.ts';
+import { type ApiError, toApiError } from '../status.ts';
 import { type IncludeObject, partialMetadata, type TableOptions, table } from '../table/table.ts';
 import type { ApiVerbs, Target, WatchEvent, WatchHandle } from '../types.ts';
+import { isDestroyed } from './drain.ts';
 import { tooSlow } from './errors.ts';
 import { observerOf } from './exchange.ts';
 import type { FrameCache } from './frame-cache.ts';
@@ -45,7 +47,11 @@ const BATCH_BYTES_MAX = 64 * 1024;
 /** How long a disconnected client has to read the error. */
 const CUT_GRACE_MS = 5_000;
 
-/** Writes events to the response until the watch or the client ends. Never rejects. */
+/**
+ * Writes events to the response until the watch or the client ends. If the watch itself fails, as
+ * when a conversion webhook is down, the client gets an error event, and the promise rejects with
+ * the error so that the server can log it.
+ */
 export async function streamWatch(
   response: ServerResponse,
   handle: WatchHandle,
@@ -72,8 +78,10 @@ export async function streamWatch(
     }
     response.end();
   } catch (error) {
-    if (hasCode(error, 'deadline-exceeded', 'overloaded')) cutOff(response, view);
-    else response.destroy();
+    if (hasCode(error, 'stream-closed') || isDestroyed(response)) return void response.destroy();
+    const isSlow = hasCode(error, 'deadline-exceeded', 'overloaded');
+    endWithError(response, view, isSlow ? tooSlow() : toApiError(error));
+    if (!isSlow) throw error;
   } finally {
     response.off('close', onClose);
     handle.close();
@@ -84,9 +92,9 @@ export async function streamWatch(
  * A client that resumes reading learns why its watch ended; one that does not is disconnected after
  * a moment.
  */
-function cutOff(response: ServerResponse, { clock, representation }: WatchView): void {
+function endWithError(response: ServerResponse, view: WatchView, { status }: ApiError): void {
+  const { clock, representation } = view;
   const { format } = representation;
-  const { status } = tooSlow();
   response.end(frameOf(format, 'ERROR', Buffer.from(JSON.stringify(status))));
   const timer = clock.after(CUT_GRACE_MS, () => response.destroy());
   response.once('close', () => timer.cancel());

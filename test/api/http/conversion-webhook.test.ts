@@ -2,8 +2,10 @@
 
 import { createServer } from 'node:https';
 import type { AddressInfo } from 'node:net';
+import { json } from 'node:stream/consumers';
 import t, { type Test } from 'tap';
 import { createAuthority, issueServing } from '../../../src/api/auth/pki.ts';
+import { silentLogger } from '../../../src/lib/logger.ts';
 import { startServer } from './harness.ts';
 
 const CRDS = '/apis/apiextensions.k8s.io/v1/customresourcedefinitions';
@@ -229,4 +231,20 @@ t.test('conversion webhook: admission gets the version that its rule names', asy
   webhook.state.broken = true;
   const body = { metadata: { name: 'b' }, hostPort: 'one:8' };
   t.match((await server.ask(V1, { method: 'POST', body })).body.message, /out of order/);
+});
+
+t.test('conversion webhook: its failure ends a watch with the reason, and is logged', async (t) => {
+  const logged: object[] = [];
+  const logger = { ...silentLogger, error: (facts: object) => logged.push(facts) };
+  const server = await startServer(t, { logger });
+  const webhook = await startWebhook(t);
+  await server.createNamespace();
+  await server.create(CRDS, definition(webhook.clientConfig, 'v1'));
+  const watch = await server.open(`${V2}?watch=true`);
+  webhook.state.broken = true;
+  await server.create(V1, { metadata: { name: 'a' }, hostPort: 'one:1' });
+  const message = /conversion webhook for example.com\/v1, Kind=Host failed: out of order/;
+  t.match(await json(watch), { type: 'ERROR', object: { kind: 'Status', code: 500, message } });
+  t.match(logged, [{ error: { message } }]);
+  t.equal(logged.length, 1);
 });
