@@ -23,51 +23,92 @@ export type Listed = {
 };
 
 type List = { readonly metadata: { readonly resourceVersion: string }; readonly items: Listed[] };
+type Status = { readonly code: number };
+/** A refused watch has a Status instead of events. */
+type WatchLine =
+  | { readonly type: 'ADDED' | 'MODIFIED' | 'DELETED'; readonly object: Listed }
+  | { readonly type: 'ERROR'; readonly object: Status }
+  | (Status & { readonly type?: undefined });
 type Asked = { readonly method?: string; readonly headers?: Record<string, string> };
 
 const DEADLINE_MS = 120_000;
 const POLL_MS = 250;
 
+/** The statuses with which an overloaded server asks its client to come again. */
+const BUSY_CODES = [429, 503, 504];
+const REPEAT_MS = 1000;
+
+/** A refusal, or the end of a watch that the client did not ask for. */
+class StatusError extends Error {
+  readonly status: number | 'ended';
+
+  constructor(status: number | 'ended', text: string) {
+    super(text);
+    this.status = status;
+  }
+}
+
+/** True for the failures of a server that is running, but overloaded. */
+function isInterruption(error: unknown): boolean {
+  if (error instanceof StatusError) {
+    return error.status === 'ended' || BUSY_CODES.includes(error.status);
+  }
+  return (error as NodeJS.ErrnoException).code === 'ECONNRESET';
+}
+
 export class ApiClient {
   readonly #target: LoadTarget;
   readonly #deadlineMs: number;
-  readonly #onReset: ((path: string) => void) | undefined;
+  readonly #onInterruption: ((text: string) => void) | undefined;
   readonly #agent = new Agent({ keepAlive: true });
 
   /**
-   * `deadlineMs` ends each request and each wait. If the server resets the connection of a watch,
-   * the wait fails, unless `onReset` is given: then the client reports the reset and lists again.
+   * `deadlineMs` ends each request and each wait. Without `onInterruption` every failure is final.
+   * With it, the client repeats a request or a watch that an overloaded server has interrupted, as
+   * Kubernetes' clients do, and reports each case so that the benchmark can count it.
    */
-  constructor(target: LoadTarget, deadlineMs = DEADLINE_MS, onReset?: (path: string) => void) {
-    this.#onReset = onReset;
+  constructor(
+    target: LoadTarget,
+    deadlineMs = DEADLINE_MS,
+    onInterruption?: (text: string) => void,
+  ) {
     this.#target = target;
     this.#deadlineMs = deadlineMs;
+    this.#onInterruption = onInterruption;
   }
 
   /** Resolves with the answer's text; rejects if it is a refusal. A PATCH is a merge patch. */
-  async send(method: string, path: string, body?: object): Promise<string> {
+  send(method: string, path: string, body?: object): Promise<string> {
     const type = method === 'PATCH' ? 'application/merge-patch+json' : 'application/json';
     const headers = body === undefined ? {} : { 'content-type': type };
-    const response = await this.#open(path, { method, headers }, body);
-    const answer = await text(response);
-    if ((response.statusCode ?? 0) < 300) return answer;
-    throw new Error(`${method} ${path}: ${response.statusCode} ${answer}`);
+    return this.#attempt(`${method} ${path}`, async (isRepeated) => {
+      const response = await this.#open(path, { method, headers }, body);
+      const [status = 0, answer] = [response.statusCode, await text(response)];
+      // An interrupted POST may have created its object.
+      if (status < 300 || (isRepeated && method === 'POST' && status === 409)) return answer;
+      throw new StatusError(status, `${status} ${answer}`);
+    });
   }
 
   /** Lists and watches the collection at `path` until its objects satisfy `isDone`. */
-  async watchUntil(path: string, isDone: (objects: Listed[]) => boolean): Promise<void> {
+  watchUntil(path: string, isDone: (objects: Listed[]) => boolean): Promise<void> {
+    return this.#attempt(`waiting for ${path}`, async () => {
+      while (!(await this.#watch(path, isDone)));
+    });
+  }
+
+  async #attempt<T>(what: string, work: (isRepeated: boolean) => Promise<T>): Promise<T> {
     const endMs = performance.now() + this.#deadlineMs;
-    for (;;) {
+    for (let isRepeated = false; ; isRepeated = true) {
       try {
-        if (await this.#watch(path, isDone)) return;
+        return await work(isRepeated);
       } catch (cause) {
-        const isReset = (cause as NodeJS.ErrnoException).code === 'ECONNRESET';
-        if (!isReset || this.#onReset === undefined) {
-          throw new Error(`waiting for ${path}: ${messageOf(cause)}`, { cause });
-        }
-        this.#onReset(path);
+        const message = `${what}: ${messageOf(cause)}`;
+        const mayRepeat = isInterruption(cause) && performance.now() < endMs;
+        if (!mayRepeat || this.#onInterruption === undefined) throw new Error(message, { cause });
+        this.#onInterruption(message);
+        await pause(REPEAT_MS);
       }
-      if (performance.now() > endMs) throw new Error(`waiting for ${path}: the time is over`);
     }
   }
 
@@ -81,14 +122,18 @@ export class ApiClient {
     const input = await this.#open(`${path}${query}&resourceVersion=${metadata.resourceVersion}`);
     try {
       for await (const line of createInterface({ input })) {
-        const { type, object } = JSON.parse(line) as { type?: string; object: Listed };
-        if (type === 'ERROR' && line.includes('"code":410')) return false;
-        if (type === undefined || type === 'ERROR') throw new Error(line);
+        const event = JSON.parse(line) as WatchLine;
+        if (event.type === undefined || event.type === 'ERROR') {
+          const { code } = event.type === undefined ? event : event.object;
+          if (code === 410) return false;
+          throw new StatusError(code, line);
+        }
+        const { type, object } = event;
         if (type === 'DELETED') objects.delete(object.metadata.name);
         else objects.set(object.metadata.name, object);
         if (isDone([...objects.values()])) return true;
       }
-      throw new Error('the watch ended');
+      throw new StatusError('ended', 'the watch ended');
     } finally {
       // The end of a response that nobody reads any more is reported as an error.
       input.on('error', () => {}).destroy();

@@ -30,8 +30,8 @@ export type SkeinFigures = {
   readonly podsBackMs: number;
   /** Raft terms that began after the comparison of schedulers. */
   readonly elections: number;
-  /** How often a replica reset the connection of the benchmark's watch. */
-  readonly resets: number;
+  /** How often an overloaded replica reset, refused or ended a request or a watch of the client. */
+  readonly interruptions: number;
 };
 
 export type ScaleFigures = Size & SkeinFigures & { readonly kubernetes: Cost };
@@ -121,7 +121,7 @@ const LINES: readonly Line[] = [
   ['memory of a real worker before', (one) => `${count(one.workerMib.before)} MiB`, '110 MiB'],
   ['with those pods on other nodes', (one) => `${count(one.workerMib.after)} MiB`, 'the same'],
   ['elections while nodes fail and pods start', ({ elections }) => count(elections), '0'],
-  ['resets of the connection of a watch', ({ resets }) => count(resets), '0'],
+  ['interrupted requests and watches of the client', (one) => count(one.interruptions), '0'],
 ];
 
 /** A column for each size. */

@@ -82,14 +82,14 @@ async function measureLab(program: string, size: Size, pace: Pace) {
     const roles = await rolesOf(LAB);
     const pids = await Promise.all([roles.leader, ...roles.voters].map(lab.skeinPid));
     const target = lab.target(Number(roles.leader.slice('node'.length)) - 1);
-    let resets = 0;
-    const client = new ApiClient(target, DEADLINE_MS, (path) => {
-      resets += 1;
-      console.log(`the connection of the watch of ${path} was reset`);
+    let interruptions = 0;
+    const client = new ApiClient(target, DEADLINE_MS, (text) => {
+      interruptions += 1;
+      console.log(`interrupted: ${text}`);
     });
     try {
       const stage = { lab: LAB, client, pids, target, roles, skeinPid: lab.skeinPid };
-      const figures = { ...(await measure(stage, size, pace)), resets };
+      const figures = { ...(await measure(stage, size, pace)), interruptions };
       return { figures, nodes: JSON.parse(await client.send('GET', HOLLOW_NODES)).items as Node[] };
     } finally {
       client.close();
@@ -106,7 +106,7 @@ async function measure(
   stage: Stage,
   size: Size,
   pace: Pace,
-): Promise<Omit<SkeinFigures, 'resets'>> {
+): Promise<Omit<SkeinFigures, 'interruptions'>> {
   const { client, pids, target, roles, skeinPid } = stage;
   const workerPid = await skeinPid(REAL_WORKER);
   const { nodes, pods } = size;
