@@ -1,0 +1,83 @@
+/** The benchmarks' client repeats only what overload has interrupted, and only if it is asked to. */
+
+import { once } from 'node:events';
+import type { ServerResponse } from 'node:http';
+import { createServer } from 'node:https';
+import type { AddressInfo } from 'node:net';
+import t, { type Test } from 'tap';
+import { ApiClient } from '../../../../scripts/benchmarks/common/api-client.ts';
+import { createAuthority, issueClient, issueServing } from '../../../../src/api/auth/pki.ts';
+
+type Answer = (response: ServerResponse) => void;
+
+const reset: Answer = (response) => response.destroy();
+const end: Answer = (response) => response.end();
+const status =
+  (code: number): Answer =>
+  (response) =>
+    response.writeHead(code).end(JSON.stringify({ code }));
+const list =
+  (...names: string[]): Answer =>
+  (response) => {
+    const items = names.map((name) => ({ metadata: { name } }));
+    response.end(JSON.stringify({ metadata: { resourceVersion: '1' }, items }));
+  };
+const errorEvent =
+  (code: number): Answer =>
+  (response) =>
+    response.end(`${JSON.stringify({ type: 'ERROR', object: { code } })}\n`);
+const hasObject = (objects: readonly unknown[]) => objects.length > 0;
+
+/** Starts a server that gives the `answers` in turn, and returns a client of each kind. */
+async function setUp(t: Test, answers: Answer[]) {
+  const authority = await createAuthority();
+  const serving = await issueServing(authority, { nodeName: 'api', addresses: [] });
+  const { certificatePem: cert, keyPem: key } = await issueClient(authority, {
+    name: 'bench',
+    groups: [],
+  });
+  const tls = { key: serving.keyPem, cert: serving.certificatePem };
+  const server = createServer(tls, (_, response) => (answers.shift() ?? status(500))(response));
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  const { port } = server.address() as AddressInfo;
+  const target = { host: '127.0.0.1', port, ca: authority.certificatePem, cert, key };
+  const interruptions: string[] = [];
+  const patient = new ApiClient(target, undefined, (text) => interruptions.push(text));
+  const strict = new ApiClient(target);
+  t.teardown(() => {
+    patient.close();
+    strict.close();
+    server.close();
+  });
+  return { server, patient, strict, interruptions };
+}
+
+t.test('api client: by default an interruption fails the request or the wait', async (t) => {
+  const { strict } = await setUp(t, [reset, status(503), list(), end]);
+  await t.rejects(strict.send('GET', '/a'), /GET \/a: socket hang up/);
+  await t.rejects(strict.send('GET', '/a'), /GET \/a: 503/);
+  await t.rejects(strict.watchUntil('/a', hasObject), /waiting for \/a: the watch ended/);
+});
+
+t.test('api client: each interruption is reported, and the wait lists again', async (t) => {
+  const answers = [reset, list(), end, list(), errorEvent(429), list(), errorEvent(410), list('a')];
+  const { patient, interruptions } = await setUp(t, answers);
+  await patient.watchUntil('/a', hasObject);
+  t.match(interruptions, [/socket hang up/, /the watch ended/, /"code":429/]);
+  t.equal(interruptions.length, 3, 'an expired watch is no interruption');
+});
+
+t.test('api client: a conflict counts as created only after an interruption', async (t) => {
+  const { patient } = await setUp(t, [status(409), status(504), status(409)]);
+  await t.rejects(patient.send('POST', '/a', {}), /409/);
+  await t.resolves(patient.send('POST', '/a', {}));
+});
+
+t.test('api client: an internal error and a dead server are final', async (t) => {
+  const { server, patient, interruptions } = await setUp(t, [list(), errorEvent(500)]);
+  await t.rejects(patient.watchUntil('/a', hasObject), /"code":500/);
+  patient.close();
+  await once(server.close(), 'close');
+  await t.rejects(patient.send('GET', '/a'), /ECONNREFUSED/);
+  t.same(interruptions, []);
+});
