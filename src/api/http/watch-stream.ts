@@ -18,7 +18,7 @@ import { type IncludeObject, partialMetadata, type TableOptions, table } from '.
 import type { ApiVerbs, Target, WatchEvent, WatchHandle } from '../types.ts';
 import { isDestroyed } from './drain.ts';
 import { tooSlow } from './errors.ts';
-import { observerOf } from './exchange.ts';
+import { type Exchange, observerOf } from './exchange.ts';
 import type { FrameCache } from './frame-cache.ts';
 import { listMetadata } from './list-bytes.ts';
 import { type Format, PROTOBUF, type Representation } from './negotiate.ts';
@@ -56,12 +56,12 @@ export async function streamWatch(
   response: ServerResponse,
   handle: WatchHandle,
   view: WatchView,
-  warnings: readonly string[],
+  exchange: Pick<Exchange, 'warnings' | 'signal'>,
 ): Promise<void> {
   const isProtobuf = view.representation.format === 'protobuf';
   const contentType = isProtobuf ? `${PROTOBUF};stream=watch` : 'application/json';
   const headers = commonHeaders(response, contentType);
-  addWarnings(headers, warnings);
+  addWarnings(headers, exchange.warnings);
   response.writeHead(200, headers);
   // The client must learn at once that its watch has started, even if there is no event for an
   // hour.
@@ -79,6 +79,9 @@ export async function streamWatch(
     response.end();
   } catch (error) {
     if (hasCode(error, 'stream-closed') || isDestroyed(response)) return void response.destroy();
+    // A server that closes aborts a pending conversion. That is no failure of the webhook, and the
+    // client can resume its watch at another replica.
+    if (exchange.signal.aborted) return void response.end();
     const isSlow = hasCode(error, 'deadline-exceeded', 'overloaded');
     endWithError(response, view, isSlow ? tooSlow() : toApiError(error));
     if (!isSlow) throw error;

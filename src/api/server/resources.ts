@@ -174,7 +174,7 @@ export class ResourceEndpoints {
     };
     this.#watches.add(handle);
     try {
-      await streamWatch(exchange.response, handle, view, exchange.warnings);
+      await streamWatch(exchange.response, handle, view, exchange);
     } finally {
       this.#watches.delete(handle);
     }

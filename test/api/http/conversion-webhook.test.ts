@@ -1,8 +1,10 @@
 /** Custom resources whose versions only their webhook can convert. */
 
+import { once } from 'node:events';
+import type { ServerResponse } from 'node:http';
 import { createServer } from 'node:https';
 import type { AddressInfo } from 'node:net';
-import { json } from 'node:stream/consumers';
+import { buffer, json } from 'node:stream/consumers';
 import t, { type Test } from 'tap';
 import { createAuthority, issueServing } from '../../../src/api/auth/pki.ts';
 import { silentLogger } from '../../../src/lib/logger.ts';
@@ -29,7 +31,10 @@ async function startWebhook(t: Test) {
   const authority = await createAuthority();
   const serving = await issueServing(authority, { nodeName: 'webhook', addresses: [] });
   const calls: { objects: number; wanted: string }[] = [];
-  const state = { broken: false };
+  /** `onHanging` is called with each response that the webhook withholds while it is set. */
+  const state: { broken: boolean; onHanging?: (response: ServerResponse) => void } = {
+    broken: false,
+  };
   const server = createServer(
     { cert: serving.certificatePem, key: serving.keyPem },
     async (request, response) => {
@@ -38,6 +43,7 @@ async function startWebhook(t: Test) {
       const review = JSON.parse(Buffer.concat(chunks).toString());
       const { uid, desiredAPIVersion: wanted, objects } = review.request;
       calls.push({ objects: objects.length, wanted });
+      if (state.onHanging) return state.onHanging(response);
       // As controller-runtime, which most operators are built on.
       const isSame = objects.some((one: Host) => one.apiVersion === wanted);
       const message = state.broken ? 'out of order' : isSame && 'conversion is not allowed';
@@ -233,7 +239,8 @@ t.test('conversion webhook: admission gets the version that its rule names', asy
   t.match((await server.ask(V1, { method: 'POST', body })).body.message, /out of order/);
 });
 
-t.test('conversion webhook: its failure ends a watch with the reason, and is logged', async (t) => {
+/** Opens a watch whose events need the webhook, on a server that records its logged errors. */
+async function startWatch(t: Test) {
   const logged: object[] = [];
   const logger = { ...silentLogger, error: (facts: object) => logged.push(facts) };
   const server = await startServer(t, { logger });
@@ -241,8 +248,37 @@ t.test('conversion webhook: its failure ends a watch with the reason, and is log
   await server.createNamespace();
   await server.create(CRDS, definition(webhook.clientConfig, 'v1'));
   const watch = await server.open(`${V2}?watch=true`);
+  const causeEvent = () => server.create(V1, { metadata: { name: 'a' }, hostPort: 'one:1' });
+  const hangInConversion = async (): Promise<ServerResponse> => {
+    const { promise, resolve } = Promise.withResolvers<ServerResponse>();
+    webhook.state.onHanging = resolve;
+    await causeEvent();
+    return promise;
+  };
+  return { server, webhook, watch, logged, causeEvent, hangInConversion };
+}
+
+t.test('conversion webhook: a client that leaves during a conversion is no failure', async (t) => {
+  const { server, watch, logged, hangInConversion } = await startWatch(t);
+  const withheld = await hangInConversion();
+  watch.on('error', () => {}).destroy();
+  await once(withheld, 'close');
+  await server.close();
+  t.same(logged, []);
+});
+
+t.test('conversion webhook: a server that closes during a conversion is no failure', async (t) => {
+  const { server, watch, logged, hangInConversion } = await startWatch(t);
+  await hangInConversion();
+  const [events] = await Promise.all([buffer(watch), server.close()]);
+  t.equal(events.toString(), '', 'the watch ends without an error event');
+  t.same(logged, []);
+});
+
+t.test('conversion webhook: its failure ends a watch with the reason, and is logged', async (t) => {
+  const { webhook, watch, logged, causeEvent } = await startWatch(t);
   webhook.state.broken = true;
-  await server.create(V1, { metadata: { name: 'a' }, hostPort: 'one:1' });
+  await causeEvent();
   const message = /conversion webhook for example.com\/v1, Kind=Host failed: out of order/;
   t.match(await json(watch), { type: 'ERROR', object: { kind: 'Status', code: 500, message } });
   t.match(logged, [{ error: { message } }]);

@@ -68,7 +68,10 @@ async function setUp(t: Test, options: SendBacklogOptions = {}) {
   const server = createServer((_request, response) => {
     const handle = new Endless();
     watches.push({ handle, response });
-    void streamWatch(response, handle, view, []);
+    void streamWatch(response, handle, view, {
+      warnings: [],
+      signal: new AbortController().signal,
+    });
   });
   await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
   t.teardown(() => server.close());
