@@ -29,16 +29,20 @@ type WatchLine =
   | { readonly type: 'ADDED' | 'MODIFIED' | 'DELETED'; readonly object: Listed }
   | { readonly type: 'ERROR'; readonly object: Status }
   | (Status & { readonly type?: undefined });
-type Asked = { readonly method?: string; readonly headers?: Record<string, string> };
+type Asked = {
+  readonly method?: string;
+  readonly headers?: Record<string, string>;
+  readonly signal: AbortSignal;
+};
 
 const DEADLINE_MS = 120_000;
 const POLL_MS = 250;
 
-/** The statuses with which an overloaded server asks its client to come again. */
+/** The statuses with which an overloaded server asks its client to retry. */
 const BUSY_CODES = [429, 503, 504];
 const REPEAT_MS = 1000;
 
-/** A refusal, or the end of a watch that the client did not ask for. */
+/** An error status in a response or in an ERROR event, or a watch that the server has ended. */
 class StatusError extends Error {
   readonly status: number | 'ended';
 
@@ -77,49 +81,74 @@ export class ApiClient {
     this.#onInterruption = onInterruption;
   }
 
-  /** Resolves with the answer's text; rejects if it is a refusal. A PATCH is a merge patch. */
+  /**
+   * Resolves with the answer's text; rejects if it is a refusal. A PATCH is a merge patch. An
+   * interrupted POST may have created its object, so its repetition may also resolve with the text
+   * of a conflict.
+   */
   send(method: string, path: string, body?: object): Promise<string> {
     const type = method === 'PATCH' ? 'application/merge-patch+json' : 'application/json';
     const headers = body === undefined ? {} : { 'content-type': type };
-    return this.#attempt(`${method} ${path}`, async (isRepeated) => {
-      const response = await this.#open(path, { method, headers }, body);
-      const [status = 0, answer] = [response.statusCode, await text(response)];
-      // An interrupted POST may have created its object.
-      if (status < 300 || (isRepeated && method === 'POST' && status === 409)) return answer;
-      throw new StatusError(status, `${status} ${answer}`);
+    return this.#attempt(`${method} ${path}`, async (signal, isRepeated) => {
+      try {
+        return await this.#read(path, { method, headers, signal }, body);
+      } catch (error) {
+        const isConflict = error instanceof StatusError && error.status === 409;
+        if (isConflict && isRepeated && method === 'POST') return error.message;
+        throw error;
+      }
     });
   }
 
   /** Lists and watches the collection at `path` until its objects satisfy `isDone`. */
   watchUntil(path: string, isDone: (objects: Listed[]) => boolean): Promise<void> {
-    return this.#attempt(`waiting for ${path}`, async () => {
-      while (!(await this.#watch(path, isDone)));
+    return this.#attempt(`waiting for ${path}`, async (signal) => {
+      while (!(await this.#watch(path, isDone, signal)));
     });
   }
 
-  async #attempt<T>(what: string, work: (isRepeated: boolean) => Promise<T>): Promise<T> {
-    const endMs = performance.now() + this.#deadlineMs;
+  /** All attempts at `work` share one deadline, at which its signal fires. */
+  async #attempt<T>(
+    what: string,
+    work: (signal: AbortSignal, isRepeated: boolean) => Promise<T>,
+  ): Promise<T> {
+    const signal = AbortSignal.timeout(this.#deadlineMs);
     for (let isRepeated = false; ; isRepeated = true) {
       try {
-        return await work(isRepeated);
+        return await work(signal, isRepeated);
       } catch (cause) {
+        if (signal.aborted) {
+          throw new Error(`${what}: not done after ${this.#deadlineMs / 1000} s`, { cause });
+        }
         const message = `${what}: ${messageOf(cause)}`;
-        const mayRepeat = isInterruption(cause) && performance.now() < endMs;
-        if (!mayRepeat || this.#onInterruption === undefined) throw new Error(message, { cause });
+        if (!isInterruption(cause) || !this.#onInterruption) throw new Error(message, { cause });
         this.#onInterruption(message);
         await pause(REPEAT_MS);
       }
     }
   }
 
+  async #read(path: string, asked: Asked, body?: object): Promise<string> {
+    const response = await this.#open(path, asked, body);
+    const [status = 0, answer] = [response.statusCode, await text(response)];
+    if (status < 300) return answer;
+    throw new StatusError(status, `${status} ${answer}`);
+  }
+
   /** Resolves with false if the watch has fallen behind the server's window of events. */
-  async #watch(path: string, isDone: (objects: Listed[]) => boolean): Promise<boolean> {
-    const { metadata, items } = JSON.parse(await this.send('GET', path)) as List;
+  async #watch(
+    path: string,
+    isDone: (objects: Listed[]) => boolean,
+    signal: AbortSignal,
+  ): Promise<boolean> {
+    const { metadata, items } = JSON.parse(await this.#read(path, { signal })) as List;
     if (isDone(items)) return true;
     const objects = new Map(items.map((object) => [object.metadata.name, object]));
     const timeout = `timeoutSeconds=${Math.ceil(this.#deadlineMs / 1000)}`;
     const query = `${path.includes('?') ? '&' : '?'}watch=true&${timeout}`;
-    const input = await this.#open(`${path}${query}&resourceVersion=${metadata.resourceVersion}`);
+    const input = await this.#open(`${path}${query}&resourceVersion=${metadata.resourceVersion}`, {
+      signal,
+    });
     try {
       for await (const line of createInterface({ input })) {
         const event = JSON.parse(line) as WatchLine;
@@ -145,18 +174,18 @@ export class ApiClient {
    * not sent again. The server need not listen yet.
    */
   async pollUntil(path: string, word: string): Promise<void> {
-    const endMs = performance.now() + this.#deadlineMs;
+    const signal = AbortSignal.timeout(this.#deadlineMs);
     let headers = {};
-    let last = '';
-    while (performance.now() < endMs) {
+    let last = 'no answer';
+    while (!signal.aborted) {
       try {
-        const response = await this.#open(path, { headers });
+        const response = await this.#open(path, { headers, signal });
         const answer = await text(response);
         if (response.statusCode === 200 && answer.includes(word)) return;
         if (response.headers.etag) headers = { 'if-none-match': response.headers.etag };
         last = `status ${response.statusCode}`;
       } catch (error) {
-        last = messageOf(error);
+        if (!signal.aborted) last = messageOf(error);
       }
       await pause(POLL_MS);
     }
@@ -169,14 +198,13 @@ export class ApiClient {
     this.#agent.destroy();
   }
 
-  async #open(path: string, asked: Asked = {}, body?: object): Promise<IncomingMessage> {
+  async #open(path: string, asked: Asked, body?: object): Promise<IncomingMessage> {
     const sent = request({
       ...this.#target,
       ...asked,
       path,
       headers: { accept: 'application/json', ...asked.headers },
       agent: this.#agent,
-      signal: AbortSignal.timeout(this.#deadlineMs),
     });
     // After the head has arrived, errors reach the reader of the response.
     sent.on('error', () => {}).end(body && JSON.stringify(body));

@@ -43,6 +43,8 @@ import {
 type Pace = (typeof PACES)[keyof typeof PACES];
 type Stage = Scene & {
   readonly target: LoadTarget;
+  /** Unlike `client`, repeats what an overloaded replica has interrupted. */
+  readonly patient: ApiClient;
   readonly roles: Roles;
   readonly skeinPid: BenchLab['skeinPid'];
 };
@@ -83,16 +85,21 @@ async function measureLab(program: string, size: Size, pace: Pace) {
     const pids = await Promise.all([roles.leader, ...roles.voters].map(lab.skeinPid));
     const target = lab.target(Number(roles.leader.slice('node'.length)) - 1);
     let interruptions = 0;
-    const client = new ApiClient(target, DEADLINE_MS, (text) => {
+    const client = new ApiClient(target, DEADLINE_MS);
+    const patient = new ApiClient(target, DEADLINE_MS, (text) => {
       interruptions += 1;
       console.log(`interrupted: ${text}`);
     });
     try {
-      const stage = { lab: LAB, client, pids, target, roles, skeinPid: lab.skeinPid };
+      const stage = { lab: LAB, client, patient, pids, target, roles, skeinPid: lab.skeinPid };
       const figures = { ...(await measure(stage, size, pace)), interruptions };
-      return { figures, nodes: JSON.parse(await client.send('GET', HOLLOW_NODES)).items as Node[] };
+      return {
+        figures,
+        nodes: JSON.parse(await patient.send('GET', HOLLOW_NODES)).items as Node[],
+      };
     } finally {
       client.close();
+      patient.close();
     }
   } catch (error) {
     console.error(`The logs of the nodes are in ${await keepLabLogs(LAB)}`);
@@ -107,7 +114,7 @@ async function measure(
   size: Size,
   pace: Pace,
 ): Promise<Omit<SkeinFigures, 'interruptions'>> {
-  const { client, pids, target, roles, skeinPid } = stage;
+  const { client, patient, pids, target, roles, skeinPid } = stage;
   const workerPid = await skeinPid(REAL_WORKER);
   const { nodes, pods } = size;
   const step = async <T>(what: string, work: () => Promise<T>): Promise<T> => {
@@ -130,18 +137,19 @@ async function measure(
   }
   await schedule(client, target, WARM_UP_PODS);
   const scheduling = await timed('scheduling', () => schedule(client, target, scheduledOf(size)));
-  // The figures up to here tell the leader from its followers. The later ones add up all replicas.
+  // The CPU times up to here tell the leader from its followers. The later ones add up all replicas.
   await checkRoles(LAB, roles);
   await client.send('DELETE', `${PODS}?gracePeriodSeconds=0`);
   const few = podsAtFaults(size);
-  const run = async (wanted: number, had: number) => {
-    await deploy(client, wanted, had);
-    await readyPods(client, (ready) => ready === wanted);
+  const run = async (api: ApiClient, wanted: number, had: number) => {
+    await deploy(api, wanted, had);
+    await readyPods(api, (ready) => ready === wanted);
   };
-  await timed('first pods', () => run(few, 0));
+  await timed('first pods', () => run(client, few, 0));
   const zone = await step('zone', () => measureZoneLoss(stage, few));
-  const back = await step('power cut', () => measurePowerCut(stage, few));
-  const running = await timed('all pods', () => run(pods, few));
+  // A gap in a watch would falsify the times of a few seconds above, but not the long ones below.
+  const back = await step('power cut', () => measurePowerCut({ ...stage, client: patient }, few));
+  const running = await timed('all pods', () => run(patient, pods, few));
   const after = await step("a worker's memory", () => residentMib(workerPid));
   const { leader, term } = await rolesOf(LAB);
   const leaderMib = await residentMib(await skeinPid(leader));

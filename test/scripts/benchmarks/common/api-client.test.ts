@@ -11,6 +11,10 @@ import { createAuthority, issueClient, issueServing } from '../../../../src/api/
 type Answer = (response: ServerResponse) => void;
 
 const reset: Answer = (response) => response.destroy();
+const resetInWatch: Answer = (response) =>
+  response.write(`${JSON.stringify({ type: 'DELETED', object: { metadata: {} } })}\n`, () =>
+    response.destroy(),
+  );
 const end: Answer = (response) => response.end();
 const status =
   (code: number): Answer =>
@@ -29,7 +33,7 @@ const errorEvent =
 const hasObject = (objects: readonly unknown[]) => objects.length > 0;
 
 /** Starts a server that gives the `answers` in turn, and returns a client of each kind. */
-async function setUp(t: Test, answers: Answer[]) {
+async function setUp(t: Test, answers: Answer[], deadlineMs?: number) {
   const authority = await createAuthority();
   const serving = await issueServing(authority, { nodeName: 'api', addresses: [] });
   const { certificatePem: cert, keyPem: key } = await issueClient(authority, {
@@ -42,7 +46,7 @@ async function setUp(t: Test, answers: Answer[]) {
   const { port } = server.address() as AddressInfo;
   const target = { host: '127.0.0.1', port, ca: authority.certificatePem, cert, key };
   const interruptions: string[] = [];
-  const patient = new ApiClient(target, undefined, (text) => interruptions.push(text));
+  const patient = new ApiClient(target, deadlineMs, (text) => interruptions.push(text));
   const strict = new ApiClient(target);
   t.teardown(() => {
     patient.close();
@@ -60,11 +64,18 @@ t.test('api client: by default an interruption fails the request or the wait', a
 });
 
 t.test('api client: each interruption is reported, and the wait lists again', async (t) => {
-  const answers = [reset, list(), end, list(), errorEvent(429), list(), errorEvent(410), list('a')];
-  const { patient, interruptions } = await setUp(t, answers);
+  const answers = [resetInWatch, end, errorEvent(429), status(429), errorEvent(410)].flatMap(
+    (watch) => [list(), watch],
+  );
+  const { patient, interruptions } = await setUp(t, [...answers, list('a')]);
   await patient.watchUntil('/a', hasObject);
-  t.match(interruptions, [/socket hang up/, /the watch ended/, /"code":429/]);
-  t.equal(interruptions.length, 3, 'an expired watch is no interruption');
+  t.match(interruptions, [/aborted/, /the watch ended/, /ERROR.*429/, /: {"code":429/]);
+  t.equal(interruptions.length, 4, 'an expired watch is no interruption');
+});
+
+t.test('api client: the repetitions end at the deadline', async (t) => {
+  const { patient } = await setUp(t, [status(503), status(503), list('a')], 1500);
+  await t.rejects(patient.watchUntil('/a', hasObject), /not done after 1.5 s/);
 });
 
 t.test('api client: a conflict counts as created only after an interruption', async (t) => {
