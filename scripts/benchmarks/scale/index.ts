@@ -92,11 +92,9 @@ async function measureLab(program: string, size: Size, pace: Pace) {
     });
     try {
       const stage = { lab: LAB, client, patient, pids, target, roles, skeinPid: lab.skeinPid };
-      const figures = { ...(await measure(stage, size, pace)), interruptions };
-      return {
-        figures,
-        nodes: JSON.parse(await patient.send('GET', HOLLOW_NODES)).items as Node[],
-      };
+      const figures = await measure(stage, size, pace);
+      const nodes = JSON.parse(await patient.send('GET', HOLLOW_NODES)).items as Node[];
+      return { figures: { ...figures, interruptions }, nodes };
     } finally {
       client.close();
       patient.close();
@@ -147,7 +145,8 @@ async function measure(
   };
   await timed('first pods', () => run(client, few, 0));
   const zone = await step('zone', () => measureZoneLoss(stage, few));
-  // A gap in a watch would falsify the times of a few seconds above, but not the long ones below.
+  // Only the largest size overloads the replicas. There the steps below take over a minute, so a gap
+  // in a watch adds little to their times, while it would falsify the short times above.
   const back = await step('power cut', () => measurePowerCut({ ...stage, client: patient }, few));
   const running = await timed('all pods', () => run(patient, pods, few));
   const after = await step("a worker's memory", () => residentMib(workerPid));

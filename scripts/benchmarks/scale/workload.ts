@@ -10,7 +10,7 @@ import { type LoadTarget, runLoad } from '../common/http-load.ts';
 import type { Cost } from './figures.ts';
 
 export const PODS = '/api/v1/namespaces/default/pods';
-/** For one wait; 100,000 pods take over half an hour on two cores. */
+/** For one wait; 100,000 pods take 20 to 40 minutes on two cores. */
 export const DEADLINE_MS = 90 * 60_000;
 
 /** Scheduled beforehand, so that loading the code is not counted. */
