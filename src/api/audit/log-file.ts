@@ -11,7 +11,7 @@ import { withDeadline } from '../../lib/async.ts';
 import type { Clock, Timer } from '../../lib/clock.ts';
 import { messageOf } from '../../lib/errors.ts';
 import type { Logger } from '../../lib/logger.ts';
-import { ifMissing } from '../../lib/missing-files.ts';
+import { exists, ifMissing } from '../../lib/missing-files.ts';
 import type { AuditSink } from './audit-log.ts';
 import { EventQueue } from './event-queue.ts';
 
@@ -139,14 +139,16 @@ class LogFile implements AuditSink {
     }
   }
 
-  /** Renames the file by the current time. */
+  /** Renames the file by the current time, or by the next millisecond that no backup has. */
   async #rotate(): Promise<void> {
     const { path } = this.#options;
     const file = this.#file;
     this.#file = undefined;
     await file?.close();
+    let stampMs = this.#components.clock.nowMs();
+    while (await exists(backupOf(path, stampMs))) stampMs += 1;
     // An administrator or logrotate may have removed the file.
-    await rename(path, backupOf(path, this.#components.clock.nowMs())).catch(ifMissing(undefined));
+    await rename(path, backupOf(path, stampMs)).catch(ifMissing(undefined));
     this.#size = 0;
     await this.#prune();
   }

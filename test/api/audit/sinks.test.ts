@@ -60,6 +60,24 @@ t.test(
   },
 );
 
+t.test('audit file: rotations within one millisecond overwrite no backup', async (t) => {
+  const directory = testdir(t);
+  const path = join(directory, 'audit.log');
+  const parts = { ...components().parts, clock: new VirtualClock() };
+  const events = ['a', 'b', 'c', 'd'].map((letter) => letter.repeat(limits.fileBytesMax));
+  for (const event of events) {
+    const file = await openLogFile(parts, { path, ...limits, backupsMax: 0 });
+    file.take(event);
+    await file.close(GRACE_MS);
+  }
+  const names = (await readdir(directory)).sort();
+  const kept = await Promise.all(names.map((name) => readFile(join(directory, name), 'utf8')));
+  t.same(
+    kept.map((text) => text.trimEnd()),
+    events,
+  );
+});
+
 t.test('audit file: backups are deleted by number and age, other files are not', async (t) => {
   const names = [
     'audit.log',
