@@ -9,7 +9,7 @@ import { issueToken } from '../../src/membership/joining/join-tokens.ts';
 import { putMember } from '../../src/membership/members.ts';
 import { removeWitness } from '../../src/membership/removal.ts';
 import { UNINTRODUCED } from '../../src/mesh/introduction.ts';
-import { freePort } from '../support/free-port.ts';
+import { CLOSED_PORT } from '../support/free-port.ts';
 
 import { LOOPBACK, lead, startCluster, startMesh, startWitness } from './support.ts';
 
@@ -131,7 +131,7 @@ t.test('witness: it ends the site of a cluster that was recovered without it', a
 t.test('witness: a cluster that it cannot dial invites it, and no other can', async (t) => {
   const [cluster, other] = [await startCluster(t, 'a'), await startCluster(t, 'b')];
   const witness = await startWitness(t);
-  const closed = `${LOOPBACK}/${await freePort()}/p2p/${cluster.mesh.self}`;
+  const closed = `${LOOPBACK}/${CLOSED_PORT}/p2p/${cluster.mesh.self}`;
   const {
     id,
     state,

@@ -26,7 +26,7 @@ import { encodeToken } from '../../src/mesh/join-token.ts';
 import { createMesh, type MeshNode } from '../../src/mesh/mesh.ts';
 import type { StoreReader } from '../../src/store/types.ts';
 import { startWitnessProcess } from '../../src/witness/process.ts';
-import { freePort } from '../support/free-port.ts';
+import { CLOSED_PORT, freePort } from '../support/free-port.ts';
 import { createLocalStore } from '../support/local-store.ts';
 
 export const LOOPBACK = '/ip4/127.0.0.1/tcp';
@@ -133,7 +133,7 @@ type Invitation = {
  */
 export async function inviteAt(address: string, { cluster, witness, settings }: Invitation) {
   const { mesh } = cluster;
-  const closed = [`${LOOPBACK}/${await freePort()}/p2p/${mesh.self}`];
+  const closed = [`${LOOPBACK}/${CLOSED_PORT}/p2p/${mesh.self}`];
   const token = await cluster.token('witness', closed);
   const { id, peer = '' } = await witness.join(token, {
     advertiseAddress: '127.0.0.2',

@@ -3,7 +3,7 @@ import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
 import { text } from 'node:stream/consumers';
 import t, { type Test } from 'tap';
 import { type Endpoint, passApiThrough } from '../../src/workers/worker/passthrough.ts';
-import { freePort } from '../support/free-port.ts';
+import { CLOSED_PORT, freePort } from '../support/free-port.ts';
 import { until } from '../support/until.ts';
 
 const host = '127.0.0.1';
@@ -33,14 +33,14 @@ t.test(
   'passthrough: all bytes reach the first replica that listens, and its answer returns',
   async (t) => {
     const replicas = [await startReplica(t, 'a'), await startReplica(t, 'b')];
-    const { dial } = await startWorker(t, [{ host, port: await freePort() }, ...replicas]);
+    const { dial } = await startWorker(t, [{ host, port: CLOSED_PORT }, ...replicas]);
     const sent = 'x'.repeat(3_000_000);
     t.ok((await text(dial().end(sent))) === `a: ${sent}`);
   },
 );
 
 t.test('passthrough: without a replica the connection is closed', async (t) => {
-  const { dial } = await startWorker(t, [{ host, port: await freePort() }]);
+  const { dial } = await startWorker(t, [{ host, port: CLOSED_PORT }]);
   t.equal(await text(dial()), '');
 });
 

@@ -8,7 +8,7 @@ import { createWebhookSink } from '../../../src/api/audit/webhook.ts';
 import { type Clock, systemClock } from '../../../src/lib/clock.ts';
 import { silentLogger } from '../../../src/lib/logger.ts';
 import { seededRandom } from '../../../src/lib/random.ts';
-import { freePort } from '../../support/free-port.ts';
+import { CLOSED_PORT } from '../../support/free-port.ts';
 import { startProxy, trustOnMachine, useProxy } from '../../support/outbound.ts';
 import { chainOf, startCompany, webhookEntry } from './company.ts';
 import { type RecordingWebhook, startRecordingWebhook } from './recording-webhook.ts';
@@ -112,7 +112,7 @@ t.test('webhook calls: an error names the hop and the reason, and no secret', as
   await t.rejects(direct.post(secret), {
     message: /^127.0.0.1:\d+ answered 403 Forbidden \(no account for \[redacted\] of \*+\)$/,
   });
-  const proxy = `127.0.0.1:${await freePort()}`;
+  const proxy = `127.0.0.1:${CLOSED_PORT}`;
   const kubeconfig = hook.kubeconfig({}, { 'proxy-url': `http://me:hush@${proxy}` });
   await t.rejects((await clientOf(t, hook, kubeconfig)).post(), {
     message: new RegExp(`^(?!.*hush)the proxy ${proxy}.* cannot be reached`),

@@ -16,7 +16,7 @@ import { OutboundClient, requestWhole } from '../../../src/lib/outbound/client.t
 import type { OutboundError } from '../../../src/lib/outbound/outbound-error.ts';
 import { probeProxy } from '../../../src/lib/outbound/probe-proxy.ts';
 import { createAuthority, issue, issueForServer } from '../../../src/lib/x509.ts';
-import { freePort } from '../../support/free-port.ts';
+import { CLOSED_PORT } from '../../support/free-port.ts';
 import { listen, serveTls, startProxy, useProxy } from '../../support/outbound.ts';
 import { until } from '../../support/until.ts';
 
@@ -275,7 +275,7 @@ t.test("outbound: the caller's signal and close() end a request at every stage",
   proxy.answer = 'never';
   const stop = new AbortController();
   const client = new OutboundClient();
-  const url = `https://a.company.test:${await freePort()}`;
+  const url = `https://a.company.test:${CLOSED_PORT}`;
   const waiting = [get(url, { signal: stop.signal }), client.request(url)].map(failureOf);
   await until(() => proxy.requests.length === 2, 'both have asked for a tunnel');
   stop.abort();

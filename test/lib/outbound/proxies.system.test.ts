@@ -9,7 +9,7 @@ import { errorOfAnswer } from '../../../src/lib/outbound/answers.ts';
 import { requestWhole } from '../../../src/lib/outbound/client.ts';
 import { probeProxy } from '../../../src/lib/outbound/probe-proxy.ts';
 import { createAuthority } from '../../../src/lib/x509.ts';
-import { freePort } from '../../support/free-port.ts';
+import { CLOSED_PORT, freePort } from '../../support/free-port.ts';
 import { listen, serveTls, trustOnMachine, useProxy } from '../../support/outbound.ts';
 import { startSquid } from '../../support/squid.ts';
 import { until } from '../../support/until.ts';
@@ -34,7 +34,6 @@ t.test("outbound: Squid's own answers are told from those of the server", async 
   trustOnMachine(t, companyCa.certificatePem);
   const secure = await serveTls(t, publicCa, listener);
   const plain = (await listen(t, http.createServer(listener))).port;
-  const closed = await freePort();
   const ofProxy = (status: number, message: RegExp) =>
     ({ hop: 'proxy', verdict: 'outage', status, message }) as const;
   for (const [scheme, port] of Object.entries({ https: secure, http: plain })) {
@@ -48,7 +47,10 @@ t.test("outbound: Squid's own answers are told from those of the server", async 
       hop: 'proxy',
       verdict: 'outage',
     });
-    await t.rejects(get(`${scheme}://a.company.test:${closed}`), ofProxy(503, /ERR_CONNECT_FAIL/));
+    await t.rejects(
+      get(`${scheme}://a.company.test:${CLOSED_PORT}`),
+      ofProxy(503, /ERR_CONNECT_FAIL/),
+    );
     const proxy = new URL(squid.url.replace('w0rd', 'word'));
     await t.rejects(get(url, { proxy }), ofProxy(407, /check the user name and password/));
   }
@@ -94,7 +96,7 @@ t.test('outbound: a SOCKS5 proxy with a password leads to HTTP and HTTPS', async
   await until(() => get(plain, options).then(Boolean, () => false), 'the proxy listens');
   const secure = `https://127.0.0.1:${await serveTls(t, publicCa, listener)}`;
   t.equal(`${(await get(secure, options)).body}`, 'hello');
-  const closed = `http://127.0.0.1:${await freePort()}`;
+  const closed = `http://127.0.0.1:${CLOSED_PORT}`;
   await t.rejects(get(closed, options), { hop: 'proxy', message: /ConnectionRefused/ });
   const wrong = await get(secure, { proxy: new URL(`${proxy}`.replace('w0rd', 'w1rd')) }).catch(
     (error) => error,

@@ -6,7 +6,7 @@ import { createServer as createHttp } from 'node:http';
 import { createServer } from 'node:net';
 import t from 'tap';
 import { git } from '../../../../src/features/git/checkout/git.ts';
-import { freePort } from '../../../support/free-port.ts';
+import { CLOSED_PORT } from '../../../support/free-port.ts';
 import { listen, serveHttp, serveSsh } from '../support/servers.ts';
 import { secretData } from '../support/test-repository.ts';
 import { fails, MAIN, served, signal } from './support.ts';
@@ -105,7 +105,7 @@ t.test('git download: servers that are down, hang, redirect or are none of git',
   const { server, checkOut } = await served(t, {});
   const at = (port: number, path = 'shop') => `http://127.0.0.1:${port}/${path}`;
   const down = { ...fails('Unreachable'), retryable: true, problem: /connect to server$/ };
-  await t.rejects(checkOut({ url: at(await freePort()) }), down);
+  await t.rejects(checkOut({ url: at(CLOSED_PORT) }), down);
   const silent = at(await listen(t, createServer()));
   await t.rejects(
     checkOut({ url: silent, limits: { resolveDeadlineMs: 1000 } }),

@@ -18,7 +18,7 @@ import {
   PROXY_PASSWORD,
 } from '../../../support/company-proxy.ts';
 import { scratch } from '../../../support/data-dir.ts';
-import { freePort } from '../../../support/free-port.ts';
+import { CLOSED_PORT, freePort } from '../../../support/free-port.ts';
 import { startProxy, trustOnMachine, useProxy } from '../../../support/outbound.ts';
 import { until } from '../../../support/until.ts';
 import { listen, serveHttp } from '../support/servers.ts';
@@ -57,14 +57,14 @@ t.test('git behind Squid: it downloads, and its failures name the hop', async (t
   for (const at of [secure.url, server.url]) {
     t.match(await failure(outside(at, BLOCKED)), new RegExp(`^Unreachable: ${forbidden}`), at);
   }
-  const down = await failure(`https://${OUTSIDE}:${await freePort()}/shop`);
+  const down = await failure(`https://${OUTSIDE}:${CLOSED_PORT}/shop`);
   t.match(down, /^Unreachable: the proxy .* answered 503 .*ERR_CONNECT_FAIL/);
   const ssh = secretData({
     identity: await readFile(await repository.sshKey('user')),
     known_hosts: '#',
   });
   useProxy(t, { httpsProxy: proxy.url, noProxy: '' });
-  t.notMatch(await failure(`ssh://git@127.0.0.1:${await freePort()}/shop`, ssh), 'proxy');
+  t.notMatch(await failure(`ssh://git@127.0.0.1:${CLOSED_PORT}/shop`, ssh), 'proxy');
   // No name server is asked for a name with an empty label.
   t.match(
     await failure('git@outside..test:shop', ssh),

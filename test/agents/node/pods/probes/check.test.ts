@@ -11,6 +11,7 @@ import type { PodServices } from '../../../../../agents/node/pods/deps.ts';
 import { check } from '../../../../../agents/node/pods/probes/check.ts';
 import { createAuthority, issueServing } from '../../../../../src/api/auth/pki.ts';
 import { systemClock } from '../../../../../src/lib/clock.ts';
+import { CLOSED_PORT } from '../../../../support/free-port.ts';
 import { pod } from '../support/records.ts';
 
 const signal = new AbortController().signal;
@@ -58,13 +59,6 @@ const httpPort = await listen(
     return response.writeHead(503).end();
   }),
 );
-/** A closed port. */
-const deadPort = await new Promise<number>((resolve) => {
-  const server = createTcp().listen(0, '127.0.0.1', () => {
-    const { port } = server.address() as AddressInfo;
-    server.close(() => resolve(port));
-  });
-});
 
 t.test(
   'probes: HTTP succeeds from 200 to 399 and follows redirects on the same host',
@@ -119,9 +113,9 @@ t.test('probes: a wrong scheme is named', async (t) => {
 });
 
 t.test('probes: a refused connection and a timeout have upstream’s messages', async (t) => {
-  t.match(await probe({ httpGet: { path: '/', port: deadPort } }), {
+  t.match(await probe({ httpGet: { path: '/', port: CLOSED_PORT } }), {
     kind: 'failure',
-    message: `Get "http://127.0.0.1:${deadPort}/": dial tcp 127.0.0.1:${deadPort}: connect: connection refused`,
+    message: `Get "http://127.0.0.1:${CLOSED_PORT}/": dial tcp 127.0.0.1:${CLOSED_PORT}: connect: connection refused`,
   });
   t.match(await probe({ httpGet: { path: '/slow', port: httpPort }, timeoutSeconds: 1 }), {
     kind: 'failure',
@@ -131,9 +125,9 @@ t.test('probes: a refused connection and a timeout have upstream’s messages', 
 
 t.test('probes: TCP needs an open port and no more', async (t) => {
   t.match(await probe({ tcpSocket: { port: httpPort } }), { kind: 'success' });
-  t.match(await probe({ tcpSocket: { port: deadPort } }), {
+  t.match(await probe({ tcpSocket: { port: CLOSED_PORT } }), {
     kind: 'failure',
-    message: `dial tcp 127.0.0.1:${deadPort}: connect: connection refused`,
+    message: `dial tcp 127.0.0.1:${CLOSED_PORT}: connect: connection refused`,
   });
 });
 
@@ -175,7 +169,7 @@ t.test('probes: gRPC calls the health service', async (t) => {
     kind: 'failure',
     message: 'error: health rpc failed: 100% odd',
   });
-  t.match(await probe({ grpc: { port: deadPort } }), { kind: 'failure' });
+  t.match(await probe({ grpc: { port: CLOSED_PORT } }), { kind: 'failure' });
 });
 
 t.test('probes: a runtime that is down is an error, not a failure of the container', async (t) => {
