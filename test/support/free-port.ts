@@ -2,8 +2,9 @@ import { once } from 'node:events';
 import { type AddressInfo, createServer } from 'node:net';
 
 /**
- * A TCP port on loopback that refuses connections. The kernel never picks it for a listener, while
- * another test may get a port of `freePort` at any moment.
+ * A TCP port on loopback that refuses connections. Port 1 is outside the ephemeral range, so
+ * `listen(0)` never gets it. A port from `freePort` can go to a parallel test. `fetch` rejects port
+ * 1 without connecting.
  */
 export const CLOSED_PORT = 1;
 

@@ -139,7 +139,10 @@ class LogFile implements AuditSink {
     }
   }
 
-  /** Renames the file by the current time, or by the next millisecond that no backup has. */
+  /**
+   * Renames the file to a backup whose name has the current time. If that name is taken, the next
+   * free millisecond is used.
+   */
   async #rotate(): Promise<void> {
     const { path } = this.#options;
     const file = this.#file;

@@ -7,6 +7,7 @@ import type { AddressInfo } from 'node:net';
 import t, { type Test } from 'tap';
 import { ApiClient } from '../../../../scripts/benchmarks/common/api-client.ts';
 import { createAuthority, issueClient, issueServing } from '../../../../src/api/auth/pki.ts';
+import { CLOSED_PORT } from '../../../support/free-port.ts';
 
 type Answer = (response: ServerResponse) => void;
 
@@ -53,7 +54,7 @@ async function setUp(t: Test, answers: Answer[], deadlineMs?: number) {
     strict.close();
     server.close();
   });
-  return { server, patient, strict, interruptions };
+  return { target, patient, strict, interruptions };
 }
 
 t.test('api client: by default an interruption fails the request or the wait', async (t) => {
@@ -85,10 +86,11 @@ t.test('api client: a conflict counts as created only after an interruption', as
 });
 
 t.test('api client: an internal error and a dead server are final', async (t) => {
-  const { server, patient, interruptions } = await setUp(t, [list(), errorEvent(500)]);
+  const { target, patient, interruptions } = await setUp(t, [list(), errorEvent(500)]);
   await t.rejects(patient.watchUntil('/a', hasObject), /"code":500/);
-  patient.close();
-  await once(server.close(), 'close');
-  await t.rejects(patient.send('GET', '/a'), /ECONNREFUSED/);
+  const ofDeadServer = new ApiClient({ ...target, port: CLOSED_PORT }, undefined, (text) =>
+    interruptions.push(text),
+  );
+  await t.rejects(ofDeadServer.send('GET', '/a'), /ECONNREFUSED/);
   t.same(interruptions, []);
 });

@@ -17,6 +17,7 @@ import {
 } from '../../../../../src/features/chaos/node/probes/checks.ts';
 import { Sampler } from '../../../../../src/features/chaos/node/probes/sampler.ts';
 import type { Clock } from '../../../../../src/lib/clock.ts';
+import { CLOSED_PORT } from '../../../../support/free-port.ts';
 import { VirtualClock } from '../../../../support/virtual-clock.ts';
 import { type ContextParts, injectorContext } from '../support/context.ts';
 
@@ -89,7 +90,7 @@ t.test(
   'probe: a wrong status, a broken answer and a closed port fail; redirects are not followed',
   async (t) => {
     const paths: (string | undefined)[] = [];
-    const { server, port } = await serve(t, ({ url }, response) => {
+    const { port } = await serve(t, ({ url }, response) => {
       paths.push(url);
       if (url === '/moved') response.writeHead(302, { location: '/elsewhere' }).end('secret');
       else if (url === '/broken')
@@ -109,8 +110,7 @@ t.test(
       { kind: 'unmeasured' },
       'a pod that is gone is no error',
     );
-    await once(server.close(), 'close');
-    t.same(await checkAt(tcp, port), failure('connection refused'));
+    t.same(await checkAt(tcp, CLOSED_PORT), failure('connection refused'));
   },
 );
 
