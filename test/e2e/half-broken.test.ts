@@ -77,7 +77,8 @@ t.test('a broken CNI plugin closes its node, and a broken pod closes none', asyn
   t.match(why.stdout, /node3 cannot start pods: the start of a test sandbox fails: .*ptp/);
 
   await kubectl('delete deployment broken first', 'node1');
-  await cluster.onHost('node3', ['umount', '/usr/lib/cni/ptp']);
+  // The node may be running the plugin at this moment, which keeps the mount busy.
+  await cluster.onHost('node3', ['umount', '--lazy', '/usr/lib/cni/ptp']);
   await waitFor('node3 to return', async () => (await impaired('node1')) === '');
   await deploy('web', 'node1');
   t.same(await untilRunning('web', 'node1'), cluster.hosts);
