@@ -2,7 +2,6 @@
 
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { existsSync } from 'node:fs';
 import { type IncomingMessage, request } from 'node:http';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
@@ -142,9 +141,11 @@ t.test('kubectl: proxy serves the API at a Unix socket', async (t) => {
   const server = await startServer(t);
   const socketPath = join(server.kubectlEnv['HOME'] ?? '', 'proxy.sock');
   const command = [...server.kubectlBase, 'proxy', `--unix-socket=${socketPath}`];
-  const child = spawn('kubectl', command, { env: server.kubectlEnv, stdio: 'ignore' });
+  const child = spawn('kubectl', command, { env: server.kubectlEnv });
   t.teardown(() => child.kill());
-  await server.until(() => existsSync(socketPath));
+  // The socket's file appears before kubectl listens on it. This line is printed afterwards.
+  const lines = createInterface({ input: child.stdout })[Symbol.asyncIterator]();
+  t.equal((await lines.next()).value, `Starting to serve on ${socketPath}`);
   const [response] = (await once(request({ socketPath, path: '/api' }).end(), 'response')) as [
     IncomingMessage,
   ];
