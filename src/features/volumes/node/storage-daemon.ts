@@ -5,12 +5,13 @@
 
 import { existsSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
-import { dirname, join } from 'node:path';
+import { basename, dirname, join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { Daemon } from '../../../../agents/node/common/daemon.ts';
 import { STORAGE_DAEMON } from '../../../../agents/node/common/replicated-prerequisites.ts';
 import { runCommand } from '../../../lib/linux/command.ts';
 import { findProgram } from '../../../lib/linux/find-program.ts';
+import { listensOn } from '../../../lib/linux/unix-listener.ts';
 import { Qmp } from './qmp.ts';
 import { AS_USER, shareDirectory, type VolumePaths } from './run-files.ts';
 
@@ -195,14 +196,20 @@ export async function makeRunDirectory({ run }: VolumePaths, directory: string):
   await shareDirectory(join(directory, 'sockets'), true);
 }
 
-/** Rejects with the daemon's output if it exits before it has made `socket`. */
+/**
+ * Resolves once `socket` accepts connections. Makes no trial connection, because the relay of
+ * links.ts accepts only one. Rejects with the daemon's output if the daemon exits first, or does
+ * not listen within about 30 s.
+ */
 export async function untilListening(daemon: Daemon, socket: string): Promise<void> {
-  for (let polls = 0; !existsSync(socket); polls++) {
+  const isListening = async (): Promise<boolean> => {
+    const pid = existsSync(socket) ? daemon.pid() : undefined;
+    return pid !== undefined && (await listensOn(pid, basename(socket)));
+  };
+  for (let polls = 0; !(await isListening()); polls++) {
     if (polls === START_POLLS_MAX || !daemon.isAlive()) {
       throw new Error(`a program of the volume did not start: ${daemon.lastOutput()}`);
     }
     await delay(START_POLL_MS);
   }
-  // The file appears at bind(2), just before listen(2).
-  await delay(START_POLL_MS);
 }
