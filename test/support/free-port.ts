@@ -3,8 +3,8 @@ import { type AddressInfo, createServer } from 'node:net';
 
 /**
  * A TCP port on loopback that refuses connections. Port 1 is outside the ephemeral range, so
- * `listen(0)` never gets it. A port from `freePort` can go to a parallel test. `fetch` rejects port
- * 1 without connecting.
+ * `listen(0)` never gets it. A port from `freePort` is no substitute, because a parallel test may
+ * take it. Do not use this port with `fetch`, which rejects port 1 without connecting.
  */
 export const CLOSED_PORT = 1;
 
