@@ -1,6 +1,7 @@
 /**
- * Writes agents/node/pods/plugins/generated: the gRPC services between a node and its plugins. The
- * source is the descriptors that are compiled into a kubelet, so no field number is typed by hand.
+ * Writes agents/node/pods/plugins/generated: the gRPC services by which a node talks to its plugins
+ * and to containerd. The source is the descriptors that are compiled into a kubelet, so no field
+ * number is typed by hand.
  *
  *   node scripts/generate-grpc.ts <kubelet binary> <protoc-gen-es of @bufbuild/protobuf's version>
  */
@@ -15,6 +16,7 @@ const STAGING = 'staging/src/k8s.io/kubelet/pkg/apis';
 /** Output name: the descriptor's file name and package. */
 const SOURCES = {
   registration: [`${STAGING}/pluginregistration/v1/api.proto`, 'pluginregistration'],
+  cri: ['staging/src/k8s.io/cri-api/pkg/apis/runtime/v1/api.proto', 'runtime.v1'],
   csi: ['github.com/container-storage-interface/spec/csi.proto', 'csi.v1'],
   'device-plugin': [`${STAGING}/deviceplugin/v1beta1/api.proto`, 'v1beta1'],
   dra: ['api.proto', 'k8s.io.kubelet.pkg.apis.dra.v1'],

@@ -207,6 +207,8 @@ export function policyAround(
     },
     detach: (target, signal) => pods.detach(target, signal).finally(removed),
     collect: (alive, signal) => pods.collect(alive, signal).finally(removed),
+    expect: () => pods.expect(),
+    isExpecting: () => pods.isExpecting(),
     restore: () => pods.restore(),
     attached: () => pods.attached(),
   };

@@ -33,9 +33,10 @@ install_test_programs() {
   wait
 }
 
-# A second Docker and a registry (test/support/dockerd.ts). A failure here fails only the tests that run them.
+# A second Docker, two versions of containerd and a registry (test/support/dockerd.ts, containerd.ts). A failure here fails only the tests that run them.
 install_debian_testing() {
   "$root/scripts/lib/unpack-debian.sh" /var/cache/skein-test/debian-testing docker || say "tests with Debian testing's Docker will fail"
+  "$root/scripts/lib/unpack-debian.sh" /var/cache/skein-test/containerd-1.7 containerd || say 'tests with containerd 1.7 will fail'
   use_recent_kubectl
 }
 

@@ -7,8 +7,13 @@ folder=$(realpath -m -- "$1")
 case ${2:-} in
   docker)
     suite=testing packages=(docker.io crun docker-registry)
-    programs=(dockerd docker-init docker-proxy containerd containerd-shim-runc-v2 runc crun docker-registry)
+    programs=(dockerd docker-init docker-proxy containerd containerd-shim-runc-v2 ctr runc crun docker-registry)
     checks=({dockerd,containerd,runc,crun,docker-registry}' --version')
+    ;;
+  # The oldest containerd that Skein supports.
+  containerd)
+    suite=trixie packages=(containerd crun) programs=(containerd containerd-shim-runc-v2 ctr runc crun)
+    checks=({containerd,ctr,runc,crun}' --version')
     ;;
   etcd) suite=testing packages=(etcd-server) programs=(etcd) checks=('etcd --version') ;;
   kubectl) suite=trixie packages=(kubectl) programs=(kubectl) checks=('kubectl version --client') ;;
@@ -17,7 +22,7 @@ case ${2:-} in
   # For images, so no program has to run on this machine.
   patroni) suite=trixie packages=(patroni postgresql) programs=() checks=() ;;
   syslog-ng) suite=trixie packages=(syslog-ng-core) programs=() checks=() ;;
-  *) echo "usage: $0 <folder> docker|etcd|kubectl|newest-kubectl|oldest-kubectl|patroni|syslog-ng" >&2; exit 2 ;;
+  *) echo "usage: $0 <folder> docker|containerd|etcd|kubectl|newest-kubectl|oldest-kubectl|patroni|syslog-ng" >&2; exit 2 ;;
 esac
 
 # Test files run side by side.

@@ -63,7 +63,9 @@ async function runDockerd(lab: LabSession, host: HostPlan, runtime: HostRuntime)
 
 /** Returns Docker's complaint, or undefined if the host's default runtime works. */
 async function tryRuntime(init: ProcessId): Promise<string | undefined> {
-  const { tryDefaultRuntime } = await import('../../agents/node/pods/runtime/trial-container.ts');
+  const { tryDefaultRuntime } = await import(
+    '../../agents/node/pods/runtime/docker/trial-container.ts'
+  );
   const socket = pathInHost(init, '/run/docker.sock');
   const signal = AbortSignal.timeout(TRIAL_DEADLINE_MS);
   const trial = await tryDefaultRuntime(socket, async () => {}, signal);

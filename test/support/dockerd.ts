@@ -46,7 +46,7 @@ const DAEMONS = {
 };
 
 /** Runs crun without the hierarchy of cgroup v2, since crun refuses to find that beside v1. */
-const CRUN = `#!/bin/sh
+export const CRUN = `#!/bin/sh
 unified=/sys/fs/cgroup/unified
 [ -e $unified/cgroup.controllers ] || exec crun "$@"
 exec unshare --mount --propagation=unchanged sh -ec "
@@ -84,7 +84,7 @@ const START_DEADLINE_MS = 30_000;
 const STOP_DEADLINE_MS = 60_000;
 const POLL_MS = 50;
 const APPLETS = ['sh', 'sleep', 'cat', 'echo', 'ls', 'id', 'wget', 'nc', 'true', 'false', 'test'];
-const TEST_APPLETS = [
+export const TEST_APPLETS = [
   ...APPLETS,
   'touch',
   'rm',
@@ -207,17 +207,22 @@ class Daemon {
       left.map(({ Id }) => this.docker.getContainer(Id).remove({ force: true })),
     );
     await this.end('SIGTERM');
-    // containerd and its shims outlive a daemon that was killed.
-    for (const pid of await processesBelow(this.#directory)) kill(pid);
-    await until('processes of the daemon are gone', STOP_DEADLINE_MS, async () => {
-      return (await processesBelow(this.#directory)).length === 0;
-    }).catch(() => {});
-    for (const point of await mountsBelow(this.#directory)) {
-      await runCommand('umount', ['-l', point]).catch(() => {});
-    }
-    await runCommand('ip', ['netns', 'del', this.#netns]).catch(() => {});
-    await rm(this.#directory, { recursive: true, force: true });
+    await removeDaemonRemains(this.#directory, this.#netns);
   }
+}
+
+/** Removes the processes, mounts and files that a daemon has left in its directory, and its namespace. */
+export async function removeDaemonRemains(directory: string, netns: string): Promise<void> {
+  // containerd and its shims outlive a daemon that was killed.
+  for (const pid of await processesBelow(directory)) kill(pid);
+  await until('processes of the daemon are gone', STOP_DEADLINE_MS, async () => {
+    return (await processesBelow(directory)).length === 0;
+  }).catch(() => {});
+  for (const point of await mountsBelow(directory)) {
+    await runCommand('umount', ['-l', point]).catch(() => {});
+  }
+  await runCommand('ip', ['netns', 'del', netns]).catch(() => {});
+  await rm(directory, { recursive: true, force: true });
 }
 
 /** Waits for a condition; rejects with its description at the deadline of the paced clock. */

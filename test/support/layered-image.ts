@@ -9,15 +9,18 @@ type Files = Readonly<Record<string, Buffer | string>>;
 
 export const ARCHITECTURE = process.arch === 'arm64' ? 'arm64' : 'amd64';
 
-/** Returns an archive like that of `docker save`, and the id of its image. */
+/** Returns an archive like that of `docker save`, and the id of its image. A Buffer is a layer's tar. */
 export async function layeredImage(
   name: string,
-  contents: readonly Files[],
+  contents: readonly (Files | Buffer)[],
   architecture: string = ARCHITECTURE,
+  settings: object = {},
 ): Promise<{ readonly id: string; readonly archive: Buffer }> {
-  const layers = await Promise.all(contents.map(tarOf));
+  const layers = await Promise.all(
+    contents.map((one) => (Buffer.isBuffer(one) ? one : tarOf(one))),
+  );
   const rootfs = { type: 'layers', diff_ids: layers.map(digestOf) };
-  const config = JSON.stringify({ os: 'linux', architecture, config: {}, rootfs });
+  const config = JSON.stringify({ os: 'linux', architecture, config: settings, rootfs });
   const files = Object.fromEntries(layers.map((layer, at) => [`${at}/layer.tar`, layer]));
   const manifest = JSON.stringify([
     { Config: 'config.json', RepoTags: [name], Layers: Object.keys(files) },

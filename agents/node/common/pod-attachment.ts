@@ -9,6 +9,27 @@ export type HostPort = {
   readonly hostIP?: string;
 };
 
+/** What CNI plugins answer to ADD. */
+export type CniResult = {
+  readonly ips?: readonly { readonly address: string; readonly gateway?: string }[];
+  /** Interfaces inside the pod have `sandbox` set. */
+  readonly interfaces?: readonly { readonly name: string; readonly sandbox?: string }[];
+  readonly [key: string]: unknown;
+};
+
+/** The network of new pods, for a runtime that runs the CNI plugins itself. */
+export type CniNetwork = {
+  readonly name: string;
+  readonly plugins: readonly { readonly type: string; readonly [key: string]: unknown }[];
+  /** The directory that holds the network's file. */
+  readonly confDir: string;
+  /** The directories in which the node looks for plugins. */
+  readonly binDirs: readonly string[];
+};
+
+/** Until it is disposed of, an address that the runtime's ADD reserves is not taken for a leak. */
+export type ExpectedAttachment = Disposable & { readonly network: CniNetwork };
+
 export type PodNetworkTarget = {
   readonly podUid: string;
   readonly namespace: string;
@@ -18,6 +39,11 @@ export type PodNetworkTarget = {
   /** Path of the network namespace: /proc/<pid>/ns/net. Empty on detach when the process is gone. */
   readonly netnsPath: string;
   readonly hostPorts: readonly HostPort[];
+  /**
+   * Present if the runtime has run ADD itself. Without `result` the outcome is not trusted, and the
+   * sandbox is connected anew.
+   */
+  readonly byRuntime?: { readonly result?: CniResult | undefined };
   /** Limits in bits per second, from the kubernetes.io/*-bandwidth annotations. */
   readonly bandwidth?: { readonly ingressBits?: number; readonly egressBits?: number };
 };

@@ -24,6 +24,8 @@ export interface HostLinks {
 export type AttachmentRepairDeps = Pick<NodeAgentContext, 'reconcile' | 'defer' | 'log'> & {
   /** Attachments by container id; without IPs during ADD and DEL. */
   readonly attached: () => Promise<ReadonlyMap<string, Attachment>>;
+  /** See `PodNetworkAgent.isExpecting`. Default: never. */
+  readonly isExpecting?: () => boolean;
   /** The current configuration; rejects while there is none. */
   readonly config: () => Promise<CniConfig>;
   readonly links: HostLinks;
@@ -94,7 +96,7 @@ async function repairLinks(
 
 /** Covers the built-in configuration, the current one, and those of all attachments. */
 async function repairAllReservations(
-  { attached, config, log }: AttachmentRepairDeps,
+  { attached, isExpecting, config, log }: AttachmentRepairDeps,
   directory: string,
 ): Promise<void> {
   const present = await config().catch(() => undefined);
@@ -103,7 +105,7 @@ async function repairAllReservations(
     (one) => reservationsOf(one) ?? [],
   );
   for (const one of new Set([directory, ...others])) {
-    const changes = await repairReservations(one, attached);
+    const changes = await repairReservations(one, attached, isExpecting);
     if (changes.remove.length + changes.write.length === 0) continue;
     log.warn({ directory: one, ...changes }, 'repaired host-local IP reservations');
   }

@@ -5,9 +5,8 @@
 import { mkdir, readdir, readFile, rename, rm, writeFile } from 'node:fs/promises';
 import { messageOf } from '../../../src/lib/errors.ts';
 import type { Logger } from '../../../src/lib/logger.ts';
-import type { HostPort } from '../common/pod-attachment.ts';
+import type { CniResult, HostPort } from '../common/pod-attachment.ts';
 import type { CniConfig } from './cni.ts';
-import type { CniResult } from './cni-runner.ts';
 
 export type Attachment = {
   readonly config: CniConfig;

@@ -11,15 +11,9 @@ import { isRecord } from '../../../src/lib/is-record.ts';
 import { jsonOrUndefined } from '../../../src/lib/json-or-undefined.ts';
 import { installCommand } from '../../../src/lib/linux/packages.ts';
 import { type RunningProgram, startProgram } from '../../../src/lib/linux/program.ts';
+import type { CniResult } from '../common/pod-attachment.ts';
 import { assignsIpv6, type CniConfig, type CniPlugin } from './cni.ts';
 import { disableDad } from './sysctls.ts';
-
-export type CniResult = {
-  readonly ips?: readonly { readonly address: string; readonly gateway?: string }[];
-  /** Interfaces inside the pod have `sandbox` set. */
-  readonly interfaces?: readonly { readonly name: string; readonly sandbox?: string }[];
-  readonly [key: string]: unknown;
-};
 
 export type CniContainer = {
   readonly containerId: string;

@@ -80,6 +80,7 @@ export function createNetworkAgent(deps: NetworkDeps, options: NetworkOptions): 
   const pods: PodNetworkAgent = createPodNetwork({
     cni: createCniRunner(options.cniBinDirs),
     config: () => agent.ask(({ routes }) => routes.cniConfig()),
+    directories: { confDir: options.confDir, binDirs: options.cniBinDirs },
     publish: deps.publish,
     stateDir: options.stateDir,
     log: deps.log.child({ agent: 'pod-network' }),
@@ -94,6 +95,7 @@ export function createNetworkAgent(deps: NetworkDeps, options: NetworkOptions): 
       {
         ...context,
         attached: () => pods.attached(),
+        isExpecting: () => pods.isExpecting(),
         config: () => routes.cniConfig(),
         links: hostLinks,
       },

@@ -1,15 +1,25 @@
 /**
  * Attaches pods to the network: one CNI ADD per sandbox, stored on disk so that a restarted process
- * returns the same IPs and can release them.
+ * returns the same IPs and can release them. containerd runs the ADD itself, and its result is stored
+ * in the same way.
  */
 
 import { hasCode, messageOf, SkeinError } from '../../../src/lib/errors.ts';
+import { invariant } from '../../../src/lib/invariant.ts';
 import type { Logger } from '../../../src/lib/logger.ts';
-import type { HostPort, PodNetworkAttachment, PodNetworkTarget } from '../common/pod-attachment.ts';
+import type {
+  CniNetwork,
+  CniResult,
+  ExpectedAttachment,
+  HostPort,
+  PodNetworkAttachment,
+  PodNetworkTarget,
+} from '../common/pod-attachment.ts';
 import { type Attachment, AttachmentFiles } from './attachments.ts';
 import type { CniConfig } from './cni.ts';
-import type { CniContainer, CniResult, CniRunner } from './cni-runner.ts';
+import type { CniContainer, CniRunner } from './cni-runner.ts';
 import { LastAddresses } from './last-addresses.ts';
+import { reservationsOf } from './reservations.ts';
 
 /** A sandbox with host ports, and its pod. */
 export type PublishingPod = {
@@ -33,6 +43,8 @@ export type PodNetworkDeps = {
   readonly cni: CniRunner;
   /** The current configuration; rejects while the node has no podCIDR. */
   readonly config: () => Promise<CniConfig>;
+  /** Only `expect` needs them. */
+  readonly directories?: Pick<CniNetwork, 'confDir' | 'binDirs'>;
   /** Publishes host ports in the service proxy. */
   readonly publish: (
     owner: PublishingPod,
@@ -45,6 +57,10 @@ export type PodNetworkDeps = {
 };
 
 export interface PodNetworkAgent {
+  /** Announces an ADD by the runtime. Rejects while the node has no podCIDR. */
+  expect(): Promise<ExpectedAttachment>;
+  /** True while the runtime may hold reservations that no attachment names yet. */
+  isExpecting(): boolean;
   attach(target: PodNetworkTarget, signal: AbortSignal): Promise<PodNetworkAttachment>;
   detach(target: PodNetworkTarget, signal: AbortSignal): Promise<void>;
   /** Publishes the host ports of pods that were attached before a restart. */
@@ -71,11 +87,31 @@ class CniPodNetwork implements PodNetworkAgent {
   readonly #attaching = new Map<string, Promise<unknown>>();
 
   readonly #releasing = new Set<string>();
+  readonly #expected = new Set<ExpectedAttachment>();
 
   constructor(deps: PodNetworkDeps) {
     this.#deps = deps;
     this.#files = new AttachmentFiles(`${deps.stateDir}/attachments`, deps.log);
     this.#addresses = new LastAddresses(`${deps.stateDir}/addresses.json`);
+  }
+
+  async expect(): Promise<ExpectedAttachment> {
+    const { directories, config } = this.#deps;
+    invariant(
+      directories !== undefined,
+      'a pod network that expects attachments knows its directories',
+    );
+    const { name, plugins } = await config();
+    const expected: ExpectedAttachment = {
+      network: { name, plugins, ...directories },
+      [Symbol.dispose]: () => void this.#expected.delete(expected),
+    };
+    this.#expected.add(expected);
+    return expected;
+  }
+
+  isExpecting(): boolean {
+    return this.#expected.size > 0;
   }
 
   async attach(target: PodNetworkTarget, signal: AbortSignal): Promise<PodNetworkAttachment> {
@@ -105,7 +141,9 @@ class CniPodNetwork implements PodNetworkAgent {
     const shaped = target.bandwidth !== undefined && (await cni.has(SHAPER));
     const own = await this.#deps.config();
     const config = shaped ? withBandwidth(own, target.bandwidth) : own;
-    const { ips, ...added } = await this.#addWithFormerAddress(target, config, signal);
+    const { ips, ...added } =
+      (await this.#takeFromRuntime(target, { own, shaped }, signal)) ??
+      (await this.#addWithFormerAddress(target, config, signal));
     await this.#files.write(containerId, { config, ips, hostPorts, ...added });
     await this.#addresses.remember(target.podUid, ips).catch((error: unknown) => {
       this.#deps.log.warn({ error: messageOf(error) }, 'saving a pod IP failed');
@@ -150,6 +188,29 @@ class CniPodNetwork implements PodNetworkAgent {
       });
     }
     if (failure !== undefined) throw failure;
+  }
+
+  /**
+   * Returns the outcome of the runtime's ADD, if there was one and it will do. The runtime can
+   * neither request the pod's former address nor chain the shaper. If the pod needs either, the
+   * runtime's ADD is undone, so that the caller can run its own. No container has started yet.
+   */
+  async #takeFromRuntime(
+    target: PodNetworkTarget,
+    { own, shaped }: { readonly own: CniConfig; readonly shaped: boolean },
+    signal: AbortSignal,
+  ): Promise<Added | undefined> {
+    if (target.byRuntime === undefined) return undefined;
+    const { result } = target.byRuntime;
+    const args = argsOf(target);
+    if (result && !shaped) {
+      const ips = addressesOf(own, result);
+      const [former = ips[0]] = await this.#addresses.of(target.podUid);
+      // Other networks ignore the request for an address.
+      if (former === ips[0] || !reservationsOf(own)) return { ips, args, result };
+    }
+    await this.#deps.cni.del(own, containerOf(target, { args }), signal);
+    return undefined;
   }
 
   /**

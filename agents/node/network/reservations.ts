@@ -69,11 +69,13 @@ export function compareReservations(
 
 /**
  * Repairs `directory` under the plugin's lock, which covers creating and writing a file. Returns
- * the changes. Rejects if the lock cannot be acquired.
+ * the changes. While `isExpecting` holds, reservations of unknown owners stay. Rejects if the lock
+ * cannot be acquired.
  */
 export async function repairReservations(
   directory: string,
   attached: () => Promise<Attached>,
+  isExpecting: () => boolean = () => false,
 ): Promise<ReservationChanges> {
   const isThere = await access(directory).then(
     () => true,
@@ -83,7 +85,8 @@ export async function repairReservations(
   const lock = await lockOf(directory);
   try {
     const present = await readReservations(directory);
-    const shared = directory.startsWith(`${SHARED_DIR}/`);
+    // Ask before reading the attachments: an expectation ends only after its attachment is stored.
+    const shared = directory.startsWith(`${SHARED_DIR}/`) || isExpecting();
     const changes = compareReservations(present, await attached(), shared);
     for (const address of changes.remove) await rm(join(directory, address), { force: true });
     for (const { address, owner } of changes.write) {

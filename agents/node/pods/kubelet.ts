@@ -331,8 +331,7 @@ export class Kubelet {
     const { registriesPath: path, nodeName } = this.#options;
     const reservedBytes = (capacityBytes: number) => nodefsLevel(thresholds, capacityBytes);
     const imageVolumes =
-      store &&
-      new ImageVolumes({ runtime, store, nodeName, reservedBytes }, join(root, 'image-volumes'));
+      store && new ImageVolumes({ store, nodeName, reservedBytes }, join(root, 'image-volumes'));
     const { registryConfigPath: configPath = '/root/.docker/config.json' } = this.#options;
     const keeper = new TokenManager(tokens, clock);
     return {

@@ -72,7 +72,8 @@ export function podBehaviour(
       const { clock } = services;
       const clockSteps = new ClockSteps(clock);
       const isClockInDoubt = clock.isInDoubt?.() ?? false;
-      const record = initialRecord(pod, { restartBackoff, adopted, isClockInDoubt }, clock.nowMs());
+      const facts = { restartBackoff, runtime: services.runtime.name, adopted, isClockInDoubt };
+      const record = initialRecord(pod, facts, clock.nowMs());
       const rejection = await admitPod(services, record, start.admission, signal);
       const worker = new PodWorker({ services, context, start }, record, clockSteps);
       worker.begin(rejection);

@@ -1,6 +1,6 @@
 /**
  * The pod agent's interfaces to the runtime, CNI, cgroups and the API. Tests use in-memory
- * fakes; the runtime's fake passes the same conformance suite as Docker.
+ * fakes; the runtime's fake passes the same conformance suite as Docker and containerd.
  */
 
 import type {
@@ -21,10 +21,21 @@ import type {
   Secret,
   Service,
 } from '../../common/kinds.ts';
-import type { PodNetworkAttachment, PodNetworkTarget } from '../common/pod-attachment.ts';
+import type {
+  CniNetwork,
+  CniResult,
+  ExpectedAttachment,
+  PodNetworkAttachment,
+  PodNetworkTarget,
+} from '../common/pod-attachment.ts';
 
 /** Connects a pod's network namespace. Never called for pods on the host's network. */
 export interface PodNetwork {
+  /**
+   * For a runtime that runs the CNI plugins itself. Call it before the runtime creates the sandbox,
+   * and dispose of the result after `attach`. Rejects while the node has no pod network.
+   */
+  expect?(signal: AbortSignal): Promise<ExpectedAttachment>;
   /** Idempotent: the same containerId gets the same IPs. Rejects with network-failed. */
   attach(target: PodNetworkTarget, signal: AbortSignal): Promise<PodNetworkAttachment>;
   /** Idempotent: releases addresses and rules even when the namespace is gone or was never attached. */
@@ -51,18 +62,20 @@ export type RuntimeMount = {
   readonly propagation?: 'rprivate' | 'rslave' | 'rshared';
 };
 
-/** Network, IPC and PID namespaces of a container. `sandbox` joins the sandbox container's. */
-export type NamespaceMode = 'private' | 'host' | 'sandbox';
+/** The scheme of `containerID` and of `nodeInfo.containerRuntimeVersion`. */
+export type RuntimeName = 'docker' | 'containerd';
 
 export type RuntimeResources = Partial<ContainerLimits> & {
   readonly oomScoreAdj?: number;
-  /** The cgroup parent, in the format of the runtime's cgroup driver. Default: the runtime's. */
-  readonly parentGroup?: string;
+  /** Limits in bytes by page size, such as `2MB`. Docker cannot apply them. Default none. */
+  readonly hugePages?: Readonly<Record<string, number>>;
 };
 
 export type RuntimeSecurity = {
   readonly user?: string;
   readonly groups?: readonly string[];
+  /** Leaves out the groups of the image's /etc/group. Default false. */
+  readonly hasStrictGroups?: boolean;
   readonly capAdd?: readonly string[];
   readonly capDrop?: readonly string[];
   readonly privileged?: boolean;
@@ -75,6 +88,10 @@ export type RuntimeSecurity = {
   readonly noNewPrivileges?: boolean;
   /** A seccomp profile's JSON, or `unconfined`; the runtime's default when absent. */
   readonly seccomp?: string;
+  /** The file from which the JSON in `seccomp` was read. */
+  readonly seccompPath?: string;
+  /** Leaves all of /proc visible and writable. Needs a user namespace. Default false. */
+  readonly isProcUnmasked?: boolean;
   readonly appArmor?: string;
   /** Parts of a label: `user:...`, `role:...`, `type:...`, `level:...`. */
   readonly seLinux?: readonly string[];
@@ -83,9 +100,52 @@ export type RuntimeSecurity = {
 /** The SELinux labels of a container. `process` is '' if the runtime does not confine it. */
 export type SeLinuxLabels = { readonly process: string; readonly mount: string };
 
-/** The configuration of one container or sandbox. */
+/** The ids of a user namespace: 0 in the pod is `hostId` on the node, for users and for groups. */
+export type UserNamespace = { readonly hostId: number; readonly length: number };
+
+/** What a sandbox shares with its containers, like CRI's PodSandboxConfig. */
+export type SandboxConfig = {
+  readonly pod: { readonly namespace: string; readonly name: string; readonly uid: string };
+  /** Absent with `hostNetwork`, which also shares the host's UTS namespace. */
+  readonly hostname?: string;
+  readonly hostNetwork: boolean;
+  readonly hostIpc: boolean;
+  /** The PID namespace of the containers: one for each, one for the pod, or the host's. */
+  readonly pid: 'container' | 'pod' | 'host';
+  /** Default: the host's users. Needs a handler in `RuntimeInfo.userNamespaces`. */
+  readonly userNamespace?: UserNamespace;
+  /** True if a container of the pod is privileged. Default false. */
+  readonly isPrivileged?: boolean;
+  /** The pod's cgroup, in the format of the runtime's cgroup driver. Default: the runtime's. */
+  readonly parentGroup?: string;
+  /** The name of the OCI runtime in the daemon. Default: the daemon's default. */
+  readonly handler?: string;
+  /** The least time from stop signal to SIGKILL when the runtime shuts down. Default: the runtime's. */
+  readonly stopSeconds?: number;
+};
+
+export type SandboxRequest = SandboxConfig & {
+  /** Counts the sandboxes of the pod. */
+  readonly attempt: number;
+  /** The image that `ensureSandboxImage` was given. */
+  readonly image: string;
+  readonly labels: Readonly<Record<string, string>>;
+  /** The pod's annotations, which a runtime may pass to CNI plugins and to its handlers. */
+  readonly annotations?: Readonly<Record<string, string>>;
+  readonly sysctls?: Readonly<Record<string, string>>;
+  /** As `RuntimeSecurity.seLinux`. */
+  readonly seLinux?: readonly string[];
+  readonly oomScoreAdj?: number;
+};
+
+/** The configuration of one container. */
 export type ContainerRequest = {
+  readonly sandboxId: string;
+  readonly sandbox: SandboxConfig;
+  /** The container's name in its pod. */
   readonly name: string;
+  /** Counts the runs of this container. */
+  readonly attempt: number;
   readonly image: string;
   readonly labels: Readonly<Record<string, string>>;
   /** Replaces the image's entrypoint when present. */
@@ -94,34 +154,23 @@ export type ContainerRequest = {
   readonly args?: readonly string[];
   readonly env?: readonly string[];
   readonly workingDir?: string;
-  readonly hostname?: string;
   readonly stdin?: boolean;
   readonly stdinOnce?: boolean;
   readonly tty?: boolean;
   readonly stopSignal?: string;
-  /** The least time from stop signal to SIGKILL when the runtime shuts down. Default: the runtime's. */
-  readonly stopSeconds?: number;
-  /** Id of the sandbox container whose namespaces are joined. */
-  readonly sandboxId?: string;
-  /** `host` also shares the host's UTS namespace. */
-  readonly network: NamespaceMode;
-  readonly ipc: NamespaceMode | 'shareable';
-  /** `sandbox` joins the sandbox's; a container id joins that container's. */
-  readonly pid: NamespaceMode | { readonly containerId: string };
+  /** The container whose PID namespace this one joins. Default: as the sandbox says. */
+  readonly targetId?: string;
   readonly devices?: readonly RuntimeDevice[];
   readonly mounts?: readonly RuntimeMount[];
-  /** Qualified CDI names that the runtime resolves itself: Docker 25 and newer. */
+  /** Qualified CDI names that the runtime resolves itself. Docker does since version 25. */
   readonly cdiDevices?: readonly string[];
-  readonly sysctls?: Readonly<Record<string, string>>;
   readonly resources?: RuntimeResources;
   readonly security?: RuntimeSecurity;
-  /** The name of the OCI runtime in the daemon. Default: the daemon's default. */
-  readonly runtime?: string;
 };
 
 export type RuntimeContainerState = 'created' | 'running' | 'exited';
 
-/** One entry of the runtime's container list. */
+/** A container or a sandbox in the runtime's list. */
 export type ContainerSummary = {
   readonly id: string;
   readonly labels: Readonly<Record<string, string>>;
@@ -139,6 +188,8 @@ export type ContainerInspection = {
   readonly pid: number;
   readonly exitCode: number;
   readonly oomKilled: boolean;
+  /** The runtime says that it found the container dead when it started. Default false. */
+  readonly wasFoundDead?: boolean;
   /** The runtime's error for a container that never started. */
   readonly error: string;
   readonly imageId: string;
@@ -150,6 +201,8 @@ export type ContainerInspection = {
   /** 0 if the container never started. */
   readonly startedAtMs: number;
   readonly finishedAtMs: number;
+  /** What the CNI plugins answered, for a running sandbox that the runtime has connected itself. */
+  readonly cniResult?: CniResult;
   /** For usage statistics; absent if the runtime stores nothing on disk. */
   readonly kept?: {
     /** The runtime's name for the container, and the requested image. */
@@ -237,6 +290,8 @@ export type RuntimeInfo = {
   readonly handlers: readonly string[];
   /** The runtime handlers that support `RuntimeMount.recursive`; '' is the default handler. */
   readonly recursiveReadOnly: readonly string[];
+  /** The runtime handlers that support `SandboxConfig.userNamespace`. Default none. */
+  readonly userNamespaces?: readonly string[];
   /** True if the runtime pulls through a proxy of its own. Default false. */
   readonly hasProxy?: boolean;
   /** True if the runtime has mirrors of its own for the default registry. Default false. */
@@ -244,14 +299,28 @@ export type RuntimeInfo = {
 };
 
 /**
- * A container runtime. Every call rejects with runtime-failed (retryable while the daemon is down)
- * and aborts with its signal; the caller sets the timeout.
+ * A container runtime. As in CRI, each container runs in the sandbox of its pod. Unlike in CRI,
+ * `list`, `watch`, `inspect` and `remove` cover sandboxes too, and labels tell the two apart.
+ *
+ * Every call rejects with runtime-failed (retryable while the daemon is down) and aborts with its
+ * signal; the caller sets the timeout.
  */
 export interface ContainerRuntime {
+  readonly name: RuntimeName;
   info(signal: AbortSignal): Promise<RuntimeInfo>;
   /** Builds the pause image locally if it is missing. */
   ensureSandboxImage(image: string, signal: AbortSignal): Promise<void>;
-  /** All containers, in any state, that carry the label. */
+  /**
+   * Present if the runtime runs the CNI plugins itself, as part of `runSandbox`. Resolves once new
+   * sandboxes get this network. Rejects with the remedy if the runtime's settings prevent that.
+   */
+  useNetwork?(network: CniNetwork, signal: AbortSignal): Promise<void>;
+  /**
+   * Creates and starts a sandbox, and returns its id. A sandbox of the same pod and attempt is
+   * removed first. If the start fails, the new sandbox is removed too.
+   */
+  runSandbox(request: SandboxRequest, signal: AbortSignal): Promise<string>;
+  /** All containers and sandboxes, in any state, that carry the label, given as `key=value`. */
   list(label: string, signal: AbortSignal): Promise<readonly ContainerSummary[]>;
   /**
    * Streams the events of containers with the label until the signal aborts. `onConnected` is
@@ -262,7 +331,7 @@ export interface ContainerRuntime {
     listener: { onConnected(): void; onEvent(event: ContainerEvent): void },
     signal: AbortSignal,
   ): Promise<void>;
-  /** A container of the same name that exists already is removed first: names are unique per attempt. */
+  /** A container of the same pod, name and attempt is removed first. */
   create(request: ContainerRequest, signal: AbortSignal): Promise<string>;
   start(id: string, signal: AbortSignal): Promise<void>;
   inspect(id: string, signal: AbortSignal): Promise<ContainerInspection | undefined>;
@@ -275,8 +344,11 @@ export interface ContainerRuntime {
   withheldCapabilities(sandboxId: string, signal: AbortSignal): Promise<readonly string[]>;
   /** The user that a container was started as; undefined unless it is running. */
   processUser(id: string, signal: AbortSignal): Promise<LinuxContainerUser | undefined>;
-  /** Reads a local image, given by its id. `labels` go on a container that exists meanwhile. */
-  imageAccounts(
+  /**
+   * Reads a local image, given by its id. `labels` go on a container that exists meanwhile. Absent
+   * if the runtime applies `hasStrictGroups` itself.
+   */
+  imageAccounts?(
     image: string,
     labels: Readonly<Record<string, string>>,
     signal: AbortSignal,
@@ -291,7 +363,10 @@ export interface ContainerRuntime {
   kill(id: string, signal: AbortSignal): Promise<void>;
   /** Succeeds also if the container is not paused or absent. */
   unpause(id: string, signal: AbortSignal): Promise<void>;
-  /** Force-removes the container. Succeeds if it is absent. */
+  /**
+   * Force-removes a container or a sandbox. Succeeds if it is absent. The exited containers of a
+   * sandbox stay, and the sandbox may be listed as exited until the last of them is removed.
+   */
   remove(id: string, signal: AbortSignal): Promise<void>;
   image(name: string, signal: AbortSignal): Promise<ImageInfo | undefined>;
   images(signal: AbortSignal): Promise<readonly ImageSummary[]>;

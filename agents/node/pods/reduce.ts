@@ -94,10 +94,12 @@ export function initialRecord(
   pod: Pod,
   {
     restartBackoff,
+    runtime = 'docker',
     adopted,
     isClockInDoubt = false,
   }: {
     readonly restartBackoff: RestartBackoffOptions;
+    readonly runtime?: PodRecord['runtime'];
     readonly adopted?: AdoptedPod | undefined;
     readonly isClockInDoubt?: boolean;
   },
@@ -111,6 +113,7 @@ export function initialRecord(
     startedAtMs: isClockInDoubt ? stampMs : plausibleStartMs(stampMs, nowMs),
     ...(isClockInDoubt && { clockDoubt: { isStartLocal: !startTime } }),
     restartBackoff,
+    runtime,
     lifecycle: { kind: 'active' },
     frozen: false,
     volumes: { kind: 'absent', notBeforeMs: 0 },

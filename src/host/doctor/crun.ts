@@ -3,9 +3,9 @@
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import type Docker from 'dockerode';
-import type { DockerInfo } from '../../../agents/node/pods/runtime/containerd-store.ts';
-import { readOciConfig } from '../../../agents/node/pods/runtime/oci-config.ts';
-import { TRIAL_COMMAND } from '../../../agents/node/pods/runtime/trial-container.ts';
+import type { DockerInfo } from '../../../agents/node/pods/runtime/docker/containerd-store.ts';
+import { readOciConfig } from '../../../agents/node/pods/runtime/docker/oci-config.ts';
+import { TRIAL_COMMAND } from '../../../agents/node/pods/runtime/docker/trial-container.ts';
 import { tryProgram } from './try-program.ts';
 
 export type Crun = { readonly path: string; readonly version: string };

@@ -7,7 +7,7 @@ import {
   type DockerInfo,
   dockerInfo,
   usesContainerdStore,
-} from '../../../agents/node/pods/runtime/containerd-store.ts';
+} from '../../../agents/node/pods/runtime/docker/containerd-store.ts';
 import { dockerAt } from '../../lib/docker-client.ts';
 import { messageOf } from '../../lib/errors.ts';
 import { installCommand } from '../../lib/linux/packages.ts';

@@ -1,6 +1,6 @@
 /** Compares Skein's proxy with Docker's, and with the settings. The evaluations are pure. */
 
-import { dockerInfo } from '../../../agents/node/pods/runtime/containerd-store.ts';
+import { dockerInfo } from '../../../agents/node/pods/runtime/docker/containerd-store.ts';
 import type { ProxyReport } from '../../control/outbound.ts';
 import { dockerAt } from '../../lib/docker-client.ts';
 import { entriesOf } from '../../lib/outbound/no-proxy.ts';

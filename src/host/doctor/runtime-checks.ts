@@ -2,8 +2,11 @@
 
 import { readFile } from 'node:fs/promises';
 import type Docker from 'dockerode';
-import { type DockerInfo, dockerInfo } from '../../../agents/node/pods/runtime/containerd-store.ts';
-import { tryDefaultRuntime } from '../../../agents/node/pods/runtime/trial-container.ts';
+import {
+  type DockerInfo,
+  dockerInfo,
+} from '../../../agents/node/pods/runtime/docker/containerd-store.ts';
+import { tryDefaultRuntime } from '../../../agents/node/pods/runtime/docker/trial-container.ts';
 import { dockerAt } from '../../lib/docker-client.ts';
 import { maybeFindProgram } from '../../lib/linux/find-program.ts';
 import { installCommand } from '../../lib/linux/packages.ts';

@@ -19,8 +19,8 @@ import {
   type TakeOrder,
   takeImage,
 } from '../../../agents/node/pods/images/take.ts';
-import { createDockerImages } from '../../../agents/node/pods/runtime/docker-images.ts';
-import { createDockerRuntime } from '../../../agents/node/pods/runtime/docker-runtime.ts';
+import { createDockerImages } from '../../../agents/node/pods/runtime/docker/docker-images.ts';
+import { createDockerRuntime } from '../../../agents/node/pods/runtime/docker/docker-runtime.ts';
 import type { MemberRecord } from '../../data-directory/data-dir.ts';
 import type { ImagesOfNode, NodeImages } from '../../extension/host.ts';
 import { ARCHITECTURE } from '../../lib/architecture.ts';

@@ -6,7 +6,7 @@ import type { NodeAgentsDeps } from '../../../agents/node/index.ts';
 import { startFencing } from '../../../agents/node/pods/fencing/fenced-runtime.ts';
 import { ProcessWatchdogs } from '../../../agents/node/pods/fencing/watchdog.ts';
 import type { ServiceAccountTokens, Vault } from '../../../agents/node/pods/ports.ts';
-import { createDockerRuntime } from '../../../agents/node/pods/runtime/docker-runtime.ts';
+import { createDockerRuntime } from '../../../agents/node/pods/runtime/docker/docker-runtime.ts';
 import { DetailsCollector } from '../../../agents/node/pods/usage/details.ts';
 import type { ServiceAccountTokens as TokenIssuer } from '../../api/auth/service-account-tokens.ts';
 import { isTransient } from '../../client/errors.ts';

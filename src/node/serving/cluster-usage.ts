@@ -4,7 +4,7 @@
  */
 
 import * as v from 'valibot';
-import { createDockerRuntime } from '../../../agents/node/pods/runtime/docker-runtime.ts';
+import { createDockerRuntime } from '../../../agents/node/pods/runtime/docker/docker-runtime.ts';
 import { UsageCollector } from '../../../agents/node/pods/usage/collector.ts';
 import type { ClusterUsage, NodeUsage } from '../../contracts/usage.ts';
 import type { MemberRecord } from '../../data-directory/data-dir.ts';

@@ -1,6 +1,6 @@
 /** Wires src/diagnostics to this node. */
 
-import { createDockerRuntime } from '../../../agents/node/pods/runtime/docker-runtime.ts';
+import { createDockerRuntime } from '../../../agents/node/pods/runtime/docker/docker-runtime.ts';
 import type { Journal } from '../../contracts/journal.ts';
 import {
   type Diagnostics,

@@ -5,7 +5,7 @@
 
 import { RuleHealth } from '../../../agents/node/common/nftables/rule-health.ts';
 import { createNodeAgents } from '../../../agents/node/index.ts';
-import { createDockerRuntime } from '../../../agents/node/pods/runtime/docker-runtime.ts';
+import { createDockerRuntime } from '../../../agents/node/pods/runtime/docker/docker-runtime.ts';
 import { createActorSystem } from '../../actors/system.ts';
 import type { ActorSystem } from '../../actors/types.ts';
 import { serveControl } from '../../control/server.ts';

@@ -10,6 +10,14 @@ export function containerStatusesOf({ status }: Pod): ContainerStatus[] {
   );
 }
 
+/** True if `containerID`, such as `containerd://12ab..`, names the container `id`. */
+export function namesContainer(
+  { containerID }: { readonly containerID?: string | undefined },
+  id: string,
+): boolean {
+  return containerID?.endsWith(`://${id}`) ?? false;
+}
+
 /** The runtime's id in the `containerID` of a terminated state. */
 export function runtimeIdOf(state: ContainerStatus['state']): string | undefined {
   return state?.terminated?.containerID?.split('://')[1] || undefined;

@@ -6,6 +6,8 @@ import type { Clock } from '../../../../src/lib/clock.ts';
 const DEADLINE_MS = {
   create: 60_000,
   start: 60_000,
+  /** The creation and the start of a sandbox. */
+  sandbox: 120_000,
   inspect: 10_000,
   list: 20_000,
   remove: 30_000,

@@ -4,7 +4,7 @@ import { podAmounts } from '../../../../src/resources/common/amounts.ts';
 import { milliOf, quantityOf, unitsOf } from '../../../../src/resources/common/quantity.ts';
 import { qosClassOf } from '../../../../src/resources/core/pod/qos.ts';
 import type { Container, Pod } from '../../../common/kinds.ts';
-import type { ContainerLimits } from '../ports.ts';
+import type { ContainerLimits, RuntimeResources } from '../ports.ts';
 import type { AnyContainer } from './pod-spec.ts';
 
 export const CPU_PERIOD_US = 100_000;
@@ -38,6 +38,16 @@ export function limitsOf(spec: AnyContainer, ofPod: Sized = {}): ContainerLimits
     memoryBytes: memoryBytes(spec, 'limits') || memoryBytes(ofPod, 'limits') || 0,
     ...(memoryRequestBytes ? { memoryRequestBytes } : {}),
   };
+}
+
+/** A container's own limits of huge pages, if it has any. */
+export function hugePageLimitsOf({ resources }: Sized): Pick<RuntimeResources, 'hugePages'> {
+  const limits = Object.entries(resources?.limits ?? {}).flatMap(([name, amount]) => {
+    // The kernel writes 2MB where resources say 2Mi.
+    const size = /^hugepages-(\d+[KMG])i$/.exec(name)?.[1];
+    return size ? [[`${size}B`, unitsOf(quantityOf(amount))] as const] : [];
+  });
+  return limits.length > 0 ? { hugePages: Object.fromEntries(limits) } : {};
 }
 
 /** Converts millicores to CPU shares. */

@@ -3,21 +3,20 @@
 import type { Pod } from '../../../common/kinds.ts';
 import { expand } from '../common/downward-api.ts';
 import { LABEL, TYPE_CONTAINER } from '../common/labels.ts';
-import { type AnyContainer, graceSecondsOf, hashOf } from '../common/pod-spec.ts';
-import { limitsOf, oomScoreAdj } from '../common/resources.ts';
+import { type AnyContainer, hashOf } from '../common/pod-spec.ts';
+import { hugePageLimitsOf, limitsOf, oomScoreAdj } from '../common/resources.ts';
 import type { NodeSettings } from '../common/settings.ts';
-import type { ContainerRequest, RuntimeMount, RuntimeResources } from '../ports.ts';
-import { cgroupParent, podLabels, runtimeName } from '../sandbox/sandbox-request.ts';
+import type { ContainerRequest, RuntimeMount } from '../ports.ts';
+import { podLabels, type SandboxPlace, sandboxConfig } from '../sandbox/sandbox-request.ts';
 import { type SecurityFacts, securityOf } from '../security/security-context.ts';
 
 /** One container of the pod, in the sandbox's namespaces. */
 export function containerRequest(
   pod: Pod,
   spec: AnyContainer,
-  how: {
+  how: SandboxPlace & {
     readonly settings: NodeSettings;
     readonly sandboxId: string;
-    readonly parentGroup?: string | undefined;
     readonly restartCount: number;
     /** See `restart-all.ts`. Default 0. */
     readonly round?: number;
@@ -26,17 +25,17 @@ export function containerRequest(
     readonly security: SecurityFacts;
     /** Container id of an ephemeral container's target. */
     readonly targetId?: string;
-    /** The handler of the pod's RuntimeClass. */
-    readonly runtime?: string;
   },
 ): ContainerRequest {
-  const { settings, sandboxId, restartCount, env, mounts, security, targetId, runtime } = how;
-  const { hostNetwork, hostIPC, hostPID, shareProcessNamespace } = pod.spec;
+  const { settings, sandboxId, restartCount, env, mounts, security, targetId } = how;
+  const sandbox = sandboxConfig(pod, settings, how);
   const lookup = (name: string) => env.get(name);
   const stopSignal = spec.lifecycle?.stopSignal;
-  const pid = hostPID ? 'host' : shareProcessNamespace ? 'sandbox' : 'private';
   return {
-    name: runtimeName(pod, spec.name, restartCount),
+    sandboxId,
+    sandbox,
+    name: spec.name,
+    attempt: restartCount,
     image: spec.image ?? '',
     labels: {
       ...podLabels(pod, settings),
@@ -54,21 +53,13 @@ export function containerRequest(
     ...(spec.stdin ? { stdin: true, stdinOnce: spec.stdinOnce ?? false } : {}),
     ...(spec.tty ? { tty: true } : {}),
     ...(stopSignal ? { stopSignal } : {}),
-    stopSeconds: graceSecondsOf(pod),
-    sandboxId,
-    network: hostNetwork ? 'host' : 'sandbox',
-    ipc: hostIPC ? 'host' : 'sandbox',
-    pid: targetId !== undefined && pid === 'private' ? { containerId: targetId } : pid,
+    ...(targetId !== undefined && sandbox.pid === 'container' ? { targetId } : {}),
     mounts,
-    resources: { ...resourcesOf(pod, spec, settings), ...cgroupParent(how.parentGroup) },
+    resources: {
+      ...limitsOf(spec, pod.spec),
+      ...hugePageLimitsOf(spec),
+      oomScoreAdj: oomScoreAdj(pod, spec, settings),
+    },
     security: securityOf(pod, spec, security),
-    ...(runtime ? { runtime } : {}),
-  };
-}
-
-function resourcesOf(pod: Pod, spec: AnyContainer, settings: NodeSettings): RuntimeResources {
-  return {
-    ...limitsOf(spec, pod.spec),
-    oomScoreAdj: oomScoreAdj(pod, spec, settings),
   };
 }

@@ -3,6 +3,7 @@
 import { backoffMs } from '../../../../src/lib/backoff.ts';
 import { unreachable } from '../../../../src/lib/invariant.ts';
 import type { LinuxContainerUser } from '../../../common/kinds.ts';
+import { namesContainer } from '../common/container-statuses.ts';
 import { containerSpec, graceSecondsOf } from '../common/pod-spec.ts';
 import type { ContainerLimits } from '../ports.ts';
 import type {
@@ -96,7 +97,7 @@ export function adoptContainers(step: ContainersStep, found: readonly AdoptedCon
       setExited(step, name, exit);
       continue;
     }
-    const status = statuses.find(({ containerID }) => containerID === `docker://${id}`);
+    const status = statuses.find((one) => namesContainer(one, id));
     updateContainer(step, name, { limits: adoptedLimits(step.record.pod, run, status) });
     setRunning(step, name, run);
     // Keep the probe results from the pod's status until the probes run again: adoption must not

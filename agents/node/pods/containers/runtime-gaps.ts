@@ -1,4 +1,4 @@
-/** The warnings of a container for which Docker cannot do all that it asks. Pure. */
+/** The warnings of a container for which the runtime cannot do all that it asks. Pure. */
 
 import { podAmounts } from '../../../../src/resources/common/amounts.ts';
 import { quantityOf } from '../../../../src/resources/common/quantity.ts';
@@ -50,7 +50,7 @@ export function withoutWithheld(
   const added = (security.capAdd ?? []).map(plainCapability);
   if (added.includes('ALL')) return { security: { ...security, withheld }, gaps: [] };
   const missing = lacked.filter((name) => added.includes(name));
-  const message = `Docker on this node lacks the capabilities ${missing.join(', ')}, so it cannot add them: remove them from capabilities.add, or give them to the node`;
+  const message = `The container runtime of this node lacks the capabilities ${missing.join(', ')}, so it cannot add them: remove them from capabilities.add, or give them to the node`;
   return {
     security,
     gaps: missing.length > 0 ? [warning('CapabilitiesUnavailable', message)] : [],
@@ -63,7 +63,7 @@ export function recursionGaps({ volumeMounts = [] }: AnyContainer): EventText[] 
     .filter((mount) => asksRecursion(mount) && mount.recursiveReadOnly !== 'Enabled')
     .map(({ mountPath }) => mountPath);
   if (paths.length === 0) return [];
-  const message = `Mounts below ${paths.join(', ')} stay writable: recursiveReadOnly needs Docker 25 or newer on Linux 5.12 or newer`;
+  const message = `Mounts below ${paths.join(', ')} stay writable: recursiveReadOnly needs Docker 25 or containerd 2.0, and Linux 5.12 or newer`;
   return [warning('RecursiveReadOnlyIgnored', message)];
 }
 

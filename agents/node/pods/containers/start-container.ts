@@ -21,7 +21,7 @@ import type {
 import { etcMounts } from '../sandbox/etc-writer.ts';
 import { runtimeHandlerOf } from '../sandbox/sandbox-request.ts';
 import { isStrict, needsAccounts } from '../security/image-groups.ts';
-import { seccompOf, seccompText } from '../security/profiles.ts';
+import { seccompOf, seccompOptions } from '../security/profiles.ts';
 import { userOf, verifyRunAsNonRoot } from '../security/security-context.ts';
 import { fileLabels, optionsOf } from '../security/selinux.ts';
 import type { StartOutcome } from '../state/containers.ts';
@@ -56,7 +56,7 @@ const SELINUX_UNUSED: EventText = {
   type: 'Warning',
   reason: 'SELinuxOptionsIgnored',
   message:
-    'seLinuxOptions have no effect, because Docker has given the pod no SELinux label: set "selinux-enabled": true in its daemon.json',
+    'seLinuxOptions have no effect, because the container runtime has given the pod no SELinux label: set "selinux-enabled": true in the daemon.json of Docker, or enable_selinux = true in the config.toml of containerd',
 };
 
 /** Aborts the start with a waiting reason. */
@@ -149,11 +149,11 @@ async function prepare(
   if (built.kind === 'missing') return refuse(built.message);
   // An ephemeral container may be the first to use a volume.
   if (!volumes.hasAllOf(pod, spec)) await volumes.setUp(fields, signal);
-  const runtime = runtimeHandlerOf(pod, services.runtimeClasses);
+  const handler = runtimeHandlerOf(pod, services.runtimeClasses);
   const info = spec.volumeMounts?.some(asksRecursion)
     ? await readInfo(services, signal)
     : undefined;
-  const canRecurse = info?.recursiveReadOnly.includes(runtime ?? '') ?? false;
+  const canRecurse = info?.recursiveReadOnly.includes(handler ?? '') ?? false;
   const mounted = await withTimeout('volumes', { clock, signal }, (inner) =>
     mountsOf(volumes, pod, spec, { env: built.env, canRecurse, signal: inner }),
   );
@@ -163,7 +163,7 @@ async function prepare(
   const mounts = [...mounted.mounts, ...etc, log];
   const sandboxLabels = await labelMounts(services, request, { etc, log, signal });
   if (sandboxLabels?.process === '' && optionsOf(pod, spec)) recordEvent(SELINUX_UNUSED);
-  const seccomp = await seccompText(seccompOf(pod, spec), settings.seccompRoot);
+  const seccomp = await seccompOptions(seccompOf(pod, spec), settings.seccompRoot);
   const volumeGroups = volumes.groupsOf(pod.metadata.uid ?? '');
   const accounts = await accountsFor(services, request, how);
   const parentGroup = await withTimeout('groups', { clock, signal }, () => groups.ensure(pod));
@@ -177,9 +177,12 @@ async function prepare(
     mounts,
     security: { imageUser: image.user, volumeGroups, accounts, seccomp, sandboxLabels },
     ...(targetId === undefined ? {} : { targetId }),
-    ...(runtime === undefined ? {} : { runtime }),
+    handler,
   });
-  const gaps = [...hugePageGaps(pod, spec), ...(canRecurse ? [] : recursionGaps(spec))];
+  const gaps = [
+    ...(services.runtime.name === 'docker' ? hugePageGaps(pod, spec) : []),
+    ...(canRecurse ? [] : recursionGaps(spec)),
+  ];
   for (const gap of gaps) recordEvent(gap);
   const security = await fitCapabilities(services, request, { ...how, asked: body.security ?? {} });
   const own = { ...body, security, image: image.reference, devices: mounted.devices };
@@ -231,10 +234,11 @@ async function accountsFor(
   },
 ): Promise<ImageAccounts | undefined> {
   const { image, recordEvent, signal } = how;
-  if (!needsAccounts(pod, userOf(pod, spec, image.user) ?? image.user)) return undefined;
+  const read = runtime.imageAccounts?.bind(runtime);
+  if (!read || !needsAccounts(pod, userOf(pod, spec, image.user) ?? image.user)) return undefined;
   try {
     return await withTimeout('create', { clock, signal }, (inner) =>
-      runtime.imageAccounts(image.id, { [LABEL.node]: settings.nodeName }, inner),
+      read(image.id, { [LABEL.node]: settings.nodeName }, inner),
     );
   } catch (error) {
     if (isStrict(pod) || hasCode(error, 'aborted', 'deadline-exceeded')) throw error;
@@ -284,7 +288,7 @@ async function run(
   const { pod, spec } = request;
   const { body, image, recordEvent, signal } = how;
   const call = { clock, signal };
-  const imageId = imageIdOf(image);
+  const imageId = imageIdOf(image, runtime.name);
   // Go ahead of queued sandboxes. Otherwise, when many pods start at once, the first pod's
   // containers would wait for the last pod's sandbox.
   const started = await slots.runAhead(async () => {

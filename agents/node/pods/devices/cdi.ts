@@ -65,7 +65,8 @@ export async function resolveCdi(
   const [feature] = edits.flatMap((one) => untranslatable(one) ?? []);
   if (feature === undefined) return edits.map(translate);
   const version = await runtimeVersion();
-  if (Number(/\d+/.exec(version)?.[0]) >= FIRST_DOCKER_WITH_CDI) return [{ cdiDevices: wanted }];
+  const isOldDocker = Number(/^docker:\/\/(\d+)/.exec(version)?.[1]) < FIRST_DOCKER_WITH_CDI;
+  if (!isOldDocker) return [{ cdiDevices: wanted }];
   throw new Error(
     `CDI devices ${wanted.join(', ')} use ${feature}, which ${version} cannot apply: install Docker ${FIRST_DOCKER_WITH_CDI} or newer and enable its CDI feature`,
   );

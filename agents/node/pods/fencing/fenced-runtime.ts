@@ -41,7 +41,11 @@ function fencedRuntime({ runtime, log }: FencingComponents, keeper: LeaseKeeper)
     log.warn({ pod: `${labels[LABEL.podNamespace]}/${labels[LABEL.podName]}` }, message);
     throw new SkeinError('no-leader', message, { retryable: true });
   };
-  const guarded: Pick<ContainerRuntime, 'create' | 'start'> = {
+  const guarded: Pick<ContainerRuntime, 'runSandbox' | 'create' | 'start'> = {
+    async runSandbox(request, signal) {
+      requireLease(request.labels);
+      return runtime.runSandbox(request, signal);
+    },
     async create(request, signal) {
       requireLease(request.labels);
       return runtime.create(request, signal);
@@ -53,7 +57,7 @@ function fencedRuntime({ runtime, log }: FencingComponents, keeper: LeaseKeeper)
   };
   return new Proxy(runtime, {
     get(target, name) {
-      if (name === 'create' || name === 'start') return guarded[name];
+      if (name === 'runSandbox' || name === 'create' || name === 'start') return guarded[name];
       const value: unknown = Reflect.get(target, name);
       return typeof value === 'function' ? value.bind(target) : value;
     },

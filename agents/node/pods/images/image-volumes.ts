@@ -22,28 +22,16 @@ import { runCommand } from '../../../../src/lib/linux/command.ts';
 import { fileCall } from '../../../../src/lib/linux/file-call.ts';
 import { ifMissing } from '../../../../src/lib/missing-files.ts';
 import { LABEL } from '../common/labels.ts';
-import type { ContainerRuntime, ImageInfo } from '../ports.ts';
+import type { ImageInfo } from '../ports.ts';
 import type { ImageStore } from './store.ts';
 
 export type ImageVolumesDeps = {
-  readonly runtime: Pick<ContainerRuntime, 'create' | 'remove'>;
-  readonly store: Pick<ImageStore, 'exportContainer'>;
+  readonly store: Pick<ImageStore, 'exportFiles' | 'endExport'>;
   readonly nodeName: string;
   /** The bytes that must stay free on a disk of this size. */
   readonly reservedBytes: (capacityBytes: number) => number;
 };
 
-/** Docker adds these to every container, in place of the image's own. */
-const ADDED_FILES = [
-  '.dockerenv',
-  'dev',
-  'proc',
-  'sys',
-  'etc/hostname',
-  'etc/hosts',
-  'etc/mtab',
-  'etc/resolv.conf',
-];
 /** The suffix of a directory that is being extracted or removed. */
 const PARTIAL = '.partial';
 const MIB = 2 ** 20;
@@ -119,20 +107,14 @@ export class ImageVolumes {
     return namesIn(this.#pods);
   }
 
-  /** Exports a container that never starts: Docker has applied the layers, so the archive is one plain tree. */
   async #extract(image: string, directory: string, signal: AbortSignal): Promise<void> {
-    const { runtime, store, nodeName } = this.#deps;
+    const { store, nodeName } = this.#deps;
     const partial = directory + PARTIAL;
     const limits = { deadlineMs: FILES_DEADLINE_MS, signal };
     await mkdir(partial);
     await chmod(partial, 0o755);
     try {
-      const namespaces = { network: 'private', ipc: 'private', pid: 'private' } as const;
-      const request = { name: containerName(directory), image, labels: { [LABEL.node]: nodeName } };
-      const id = await runtime.create(
-        { ...request, ...namespaces, command: ['none'], workingDir: '/' },
-        signal,
-      );
+      const files = await store.exportFiles(image, { [LABEL.node]: nodeName }, signal);
       const flags = [
         '--extract',
         '--file=-',
@@ -140,12 +122,12 @@ export class ImageVolumes {
         '--anchored',
         `--directory=${partial}`,
       ];
-      const excluded = ADDED_FILES.map((path) => `--exclude=${path}`);
-      const input = this.#whileSpaceLasts(await store.exportContainer(id, signal));
+      const excluded = files.excluded.map((path) => `--exclude=${path}`);
+      const input = this.#whileSpaceLasts(files.archive);
       await runCommand('tar', [...flags, ...excluded], { ...limits, input });
       await rmdir(join(partial, 'etc')).catch(() => {}); // Stays if the image has files there.
       await fileCall('syncfs', partial, limits);
-      await runtime.remove(id, signal);
+      await store.endExport(image, signal);
       await rename(partial, directory);
     } finally {
       await this.#removePartial(directory);
@@ -192,10 +174,7 @@ export class ImageVolumes {
 
   async #removePartial(directory: string): Promise<void> {
     if (!existsSync(directory + PARTIAL)) return;
-    await this.#deps.runtime.remove(
-      containerName(directory),
-      AbortSignal.timeout(REMOVE_DEADLINE_MS),
-    );
+    await this.#deps.store.endExport(imageOf(directory), AbortSignal.timeout(REMOVE_DEADLINE_MS));
     await runCommand('rm', ['-rf', '--one-file-system', directory + PARTIAL], {
       deadlineMs: FILES_DEADLINE_MS,
     });
@@ -216,6 +195,6 @@ export class ImageVolumes {
   }
 }
 
-const containerName = (directory: string): string => `skein_export_${basename(directory)}`;
+const imageOf = (directory: string): string => basename(directory).replace('-', ':');
 
 const namesIn = (path: string): Promise<string[]> => readdir(path).catch(ifMissing([]));

@@ -24,6 +24,7 @@ import type {
   PullOutcome,
   PullProgress,
   RegistryAuth,
+  RuntimeName,
 } from '../ports.ts';
 import { type PullAttempt, tryCredentials } from './attempts.ts';
 import { withoutSecrets } from './credentials.ts';
@@ -377,8 +378,9 @@ export class Images {
 }
 
 /** imageID as the status shows it: where it was pulled from, else its content id. */
-export function imageIdOf(image: ImageInfo): string {
+export function imageIdOf(image: Pick<ImageInfo, 'id' | 'digests'>, runtime: RuntimeName): string {
   const [digest] = image.digests;
+  if (runtime !== 'docker') return digest ?? image.id;
   return digest ? `docker-pullable://${digest}` : `docker://${image.id}`;
 }
 

@@ -31,6 +31,11 @@ export type ImageContent = StoredImage &
     readonly taggedMs: number;
   };
 
+export type ExportedFiles = {
+  readonly archive: AsyncIterable<Uint8Array>;
+  readonly excluded: readonly string[];
+};
+
 /** Every call rejects with runtime-failed, and ends early when its signal fires; the caller sets the deadline. */
 export interface ImageStore {
   list(signal: AbortSignal): Promise<readonly StoredImage[]>;
@@ -52,8 +57,17 @@ export interface ImageStore {
   hasRegistry(image: StoredImage, signal: AbortSignal): Promise<boolean>;
   /** Adds `tags`, in order, to the image called `name`. Then untags `name`, unless it is an id. */
   rename(name: string, tags: readonly string[], signal: AbortSignal): Promise<void>;
-  /** The file system of a container, as a tar archive. */
-  exportContainer(id: string, signal: AbortSignal): Promise<AsyncIterable<Uint8Array>>;
+  /**
+   * An image's files with all layers applied, as a tar archive. `labels` go on a container that may
+   * exist meanwhile. `excluded`: the paths in the archive that the runtime has added.
+   */
+  exportFiles(
+    id: string,
+    labels: Readonly<Record<string, string>>,
+    signal: AbortSignal,
+  ): Promise<ExportedFiles>;
+  /** Removes what `exportFiles` has made for the image, also before a crash. Idempotent. */
+  endExport(id: string, signal: AbortSignal): Promise<void>;
   /** Ids of the images of all containers, in any state, ours or not. */
   inUse(signal: AbortSignal): Promise<ReadonlySet<string>>;
   /** Untags and removes an image; one that a container uses keeps its last name. */

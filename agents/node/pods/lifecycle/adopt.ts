@@ -2,12 +2,14 @@
 
 import type { ContainerStatus } from '../../../../src/resources/generated/kinds.ts';
 import type { Pod } from '../../../common/kinds.ts';
+import { namesContainer } from '../common/container-statuses.ts';
 import { withTimeout } from '../common/deadlines.ts';
 import { LABEL, ownedBy } from '../common/labels.ts';
 import { containerSpec } from '../common/pod-spec.ts';
 import { exitOf } from '../containers/exits.ts';
 import type { AdoptedContainer } from '../containers/reduce-containers.ts';
 import type { PodServices } from '../deps.ts';
+import { imageIdOf } from '../images/images.ts';
 import type { ContainerInspection, ContainerSummary } from '../ports.ts';
 import { adoptSandbox } from '../sandbox/sandbox-effects.ts';
 import type { Sandbox } from '../state/pod.ts';
@@ -50,14 +52,16 @@ export async function inspectPod(
     if (latest === undefined || containerSpec(pod, name) === undefined) continue;
     const readExit = async (info: ContainerInspection) => {
       const exit = await exitOf(services, pod, { name, info }, signal);
-      return wasFoundDead(info, sandboxes, statuses) ? { ...exit, reason: FOUND_DEAD } : exit;
+      const wasDead = info.wasFoundDead ?? wasFoundDead(info, sandboxes, statuses);
+      return wasDead ? { ...exit, reason: FOUND_DEAD } : exit;
     };
     const { id, limits, hasRecursiveMounts = false } = latest;
     const { restartCount = 0, hash = '' } = ownedBy(latest.labels) ?? {};
     // Prefer the values in the pod's status, so that adoption changes no reported field. In
     // particular, a container does not know its image's registry digest.
-    const status = statuses.find(({ containerID }) => containerID === `docker://${id}`);
-    const imageId = status?.imageID || `docker://${latest.imageId}`;
+    const status = statuses.find((one) => namesContainer(one, id));
+    const imageId =
+      status?.imageID || imageIdOf({ id: latest.imageId, digests: [] }, services.runtime.name);
     const startedAtMs = Date.parse(status?.state?.running?.startedAt ?? '') || latest.startedAtMs;
     const last = previous && (await readExit(previous));
     const exit = latest.state === 'running' ? undefined : await readExit(latest);
@@ -86,7 +90,7 @@ function wasFoundDead(
   if (exitCode !== FOUND_DEAD_EXIT_CODE) return false;
   const reported = statuses
     .flatMap(({ state, lastState }) => [state?.terminated, lastState?.terminated])
-    .find((exit) => exit?.containerID === `docker://${id}`);
+    .find((exit) => exit && namesContainer(exit, id));
   if (reported) return reported.reason === FOUND_DEAD;
   return sandboxes.some(
     (one) =>

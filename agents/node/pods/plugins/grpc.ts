@@ -29,7 +29,7 @@ const BASE_URL = 'http://localhost';
 const MESSAGE_BYTES_MAX = 4 * 1024 * 1024;
 
 /** A channel to the server at `socketPath`. It connects at the first call, and again after a loss. */
-export function dialGrpc(socketPath: string): GrpcChannel {
+export function dialGrpc(socketPath: string, messageBytesMax = MESSAGE_BYTES_MAX): GrpcChannel {
   const sessionManager = new Http2SessionManager(
     BASE_URL,
     {},
@@ -39,7 +39,7 @@ export function dialGrpc(socketPath: string): GrpcChannel {
     baseUrl: BASE_URL,
     sessionManager,
     acceptCompression: [],
-    readMaxBytes: MESSAGE_BYTES_MAX,
+    readMaxBytes: messageBytesMax,
   });
   return {
     client: (service) => createClient(service, transport),

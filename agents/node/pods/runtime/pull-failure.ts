@@ -9,7 +9,7 @@ import { OutboundError, verdictOf } from '../../../../src/lib/outbound/outbound-
 import { reasonIn } from '../../../../src/lib/outbound/server-reason.ts';
 import { canProvoke, outcomeOfError } from '../images/attempts.ts';
 import type { PullOutcome } from '../ports.ts';
-import { isRegistryUnreachable } from './docker-errors.ts';
+import { isRegistryUnreachable } from './docker/docker-errors.ts';
 
 export type FailedPull = {
   readonly message: string;

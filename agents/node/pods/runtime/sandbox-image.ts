@@ -38,6 +38,9 @@ export async function busyboxTar(applets: readonly string[] = APPLETS): Promise<
   return Buffer.concat(chunks);
 }
 
+/** The minimum: the pause process is idle. */
+export const SANDBOX_CPU_SHARES = 2;
+
 /** The sandbox's command. */
 export const PAUSE_COMMAND = ['/bin/sleep', '2147483647'] as const;
 

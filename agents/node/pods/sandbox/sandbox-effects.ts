@@ -1,4 +1,4 @@
-/** Performs the actions of `sandbox-state.ts`: the pause container and its CNI attachment. */
+/** Performs the actions of `sandbox-state.ts`: the sandbox and its CNI attachment. */
 
 import { hasCode, messageOf, SkeinError } from '../../../../src/lib/errors.ts';
 import type { Pod } from '../../../common/kinds.ts';
@@ -7,11 +7,12 @@ import { type CallContext, withTimeout } from '../common/deadlines.ts';
 import { type EventText, podSubject } from '../common/events.ts';
 import { sandboxOomScoreAdj } from '../common/resources.ts';
 import type { PodScope, PodServices } from '../deps.ts';
-import type { ContainerRequest } from '../ports.ts';
+import type { SandboxRequest } from '../ports.ts';
 import { verifyHostUsers } from '../security/security-context.ts';
 import type { CreatedSandbox, SandboxAction } from '../state/pod.ts';
 import type { Effects } from '../state/step.ts';
 import { writeEtcFiles } from './etc-writer.ts';
+import { expectRuntimeAttachment } from './runtime-network.ts';
 import { bandwidthOf, hostPortsOf, runtimeHandlerOf, sandboxRequest } from './sandbox-request.ts';
 
 const UNDEFINED_SHAPER: EventText = {
@@ -64,20 +65,18 @@ async function createSandbox(
   if (attempt === 0) await services.memoryGate.pass(pod, signal);
   await services.devices.prepare(pod, signal);
   const parentGroup = await withTimeout('groups', call, () => groups.ensure(pod));
+  using _expected = pod.spec.hostNetwork
+    ? undefined
+    : await expectRuntimeAttachment(services, call);
   const id = await slots.run(async () => {
-    const request = sandboxRequest(pod, settings, {
-      image: sandboxImage,
-      attempt,
-      parentGroup,
-      ...(handler ? { runtime: handler } : {}),
-    });
-    const starting = createAndStart(services, request, call);
+    const place = { image: sandboxImage, attempt, parentGroup, handler };
+    const starting = runSandbox(services, sandboxRequest(pod, settings, place), call);
     services.evidence?.watch('runtime', starting);
     services.evidence?.watch('sandbox', starting);
     return starting;
   }, signal);
   try {
-    const connecting = connect(services, pod, id, signal);
+    const connecting = connect(services, pod, { id, isNew: true }, signal);
     services.evidence?.watch('sandbox', connecting);
     const ips = await connecting;
     await writeEtcFiles(services, pod, ips);
@@ -109,7 +108,7 @@ export async function adoptSandbox(
   await groups.setOomScore(uid, id, sandboxOomScoreAdj(settings));
   const saved = await checkpoints.sandbox(uid);
   if (saved?.id === id && (saved.ips.length > 0 || pod.spec.hostNetwork)) return saved;
-  const ips = await connect(services, pod, id, signal);
+  const ips = await connect(services, pod, { id, isNew: false }, signal);
   await writeEtcFiles(services, pod, ips);
   await checkpoints.saveSandbox(uid, { id, ips });
   return { id, ips };
@@ -137,7 +136,7 @@ async function removeSandbox(
 async function connect(
   services: PodServices,
   pod: Pod,
-  id: string,
+  { id, isNew }: { readonly id: string; readonly isNew: boolean },
   signal: AbortSignal,
 ): Promise<readonly string[]> {
   const { runtime, network, clock, events } = services;
@@ -153,35 +152,22 @@ async function connect(
   const target = {
     ...networkTarget(pod, id, netnsPath(info.pid)),
     ...(bandwidth ? { bandwidth } : {}),
+    // While no agent ran, an address that the runtime had reserved may have been released as a leak.
+    ...(runtime.useNetwork && { byRuntime: isNew ? { result: info.cniResult } : {} }),
   };
   const created = await withTimeout('attach', call, (inner) => network.attach(target, inner));
   if (created.unshaped) events.record(podSubject(pod), UNDEFINED_SHAPER);
   return created.ips;
 }
 
-async function createAndStart(
-  services: PodServices,
-  request: ContainerRequest,
-  call: CallContext,
-): Promise<string> {
-  const id = await create(services, request, call);
-  try {
-    await withTimeout('start', call, (inner) => services.runtime.start(id, inner));
-  } catch (error) {
-    await discard(services, id);
-    throw error;
-  }
-  return id;
-}
-
-/** Creates the pause container. On failure, rebuilds its image, which may have been pruned. */
-async function create(
+/** Runs the sandbox. On failure, rebuilds its image, which may have been pruned. */
+async function runSandbox(
   { runtime }: PodServices,
-  request: ContainerRequest,
+  request: SandboxRequest,
   call: CallContext,
 ): Promise<string> {
   try {
-    return await withTimeout('create', call, (inner) => runtime.create(request, inner));
+    return await withTimeout('sandbox', call, (inner) => runtime.runSandbox(request, inner));
   } catch (error) {
     if (hasCode(error, 'runtime-failed')) {
       await withTimeout('create', call, (inner) =>
@@ -190,16 +176,6 @@ async function create(
     }
     throw error;
   }
-}
-
-async function discard(services: PodServices, id: string): Promise<void> {
-  const { runtime, clock, log } = services;
-  const call = { clock, signal: new AbortController().signal };
-  await withTimeout('remove', call, (inner) => runtime.remove(id, inner)).catch(
-    (error: unknown) => {
-      log.warn({ id, error: messageOf(error) }, 'failed to remove a sandbox that did not start');
-    },
-  );
 }
 
 function netnsPath(pid: number): string {

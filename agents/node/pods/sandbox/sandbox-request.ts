@@ -5,63 +5,67 @@ import { parseQuantity, unitsOf } from '../../../../src/resources/common/quantit
 import type { Pod } from '../../../common/kinds.ts';
 import type { HostPort, PodNetworkTarget } from '../../common/pod-attachment.ts';
 import { LABEL, TYPE_SANDBOX } from '../common/labels.ts';
-import { graceSecondsOf } from '../common/pod-spec.ts';
+import { containersOf, graceSecondsOf } from '../common/pod-spec.ts';
 import { sandboxOomScoreAdj } from '../common/resources.ts';
 import type { NodeSettings } from '../common/settings.ts';
-import type { ContainerRequest, RuntimeClasses, RuntimeResources } from '../ports.ts';
-import { PAUSE_COMMAND, PAUSE_REAPING_COMMAND } from '../runtime/sandbox-image.ts';
+import type { RuntimeClasses, SandboxConfig, SandboxRequest, UserNamespace } from '../ports.ts';
 import { sysctlsOf } from '../security/security-context.ts';
 import { sandboxSeLinux } from '../security/selinux.ts';
 import { CLUSTER_DOMAIN, utsHostnameOf } from './etc-files.ts';
 
-/** The minimum: the pause process is idle. */
-const SANDBOX_CPU_SHARES = 2;
+/** What the node has chosen for a pod's sandbox. Each field's default is the runtime's. */
+export type SandboxPlace = {
+  /** The handler of the pod's RuntimeClass. */
+  readonly handler?: string | undefined;
+  readonly parentGroup?: string | undefined;
+  readonly userNamespace?: UserNamespace | undefined;
+};
 
 const BITS_MIN = 1_000;
 const BITS_MAX = 1e15;
 
-/** The request for the pause container, which holds the namespaces. Throws config-invalid. */
+/** The part of a sandbox's request that its containers need too. Throws config-invalid. */
+export function sandboxConfig(
+  pod: Pod,
+  settings: NodeSettings,
+  { handler, parentGroup, userNamespace }: SandboxPlace,
+): SandboxConfig {
+  const { name, namespace = 'default', uid = '' } = pod.metadata;
+  const { hostNetwork = false, hostIPC = false, hostPID, shareProcessNamespace } = pod.spec;
+  const clusterDomain = settings.clusterDns?.domain ?? CLUSTER_DOMAIN;
+  return {
+    pod: { namespace, name, uid },
+    ...(hostNetwork ? {} : { hostname: utsHostnameOf(pod, clusterDomain) }),
+    hostNetwork,
+    hostIpc: hostIPC,
+    pid: hostPID ? 'host' : shareProcessNamespace ? 'pod' : 'container',
+    isPrivileged: containersOf(pod).some(({ spec }) => spec.securityContext?.privileged),
+    stopSeconds: graceSecondsOf(pod),
+    ...(userNamespace && { userNamespace }),
+    ...(parentGroup === undefined ? {} : { parentGroup }),
+    ...(handler ? { handler } : {}),
+  };
+}
+
+/** The request for the sandbox, which holds the pod's namespaces. Throws config-invalid. */
 export function sandboxRequest(
   pod: Pod,
   settings: NodeSettings,
-  how: {
-    readonly image: string;
-    readonly attempt: number;
-    readonly runtime?: string;
-    readonly parentGroup?: string | undefined;
-  },
-): ContainerRequest {
-  const { hostNetwork, hostIPC, hostPID, shareProcessNamespace } = pod.spec;
-  const sysctls = sysctlsOf(pod);
-  const seLinux = sandboxSeLinux(pod);
-  const clusterDomain = settings.clusterDns?.domain ?? CLUSTER_DOMAIN;
+  { image, attempt, ...place }: SandboxPlace & Pick<SandboxRequest, 'image' | 'attempt'>,
+): SandboxRequest {
   return {
-    name: runtimeName(pod, 'POD', how.attempt),
-    image: how.image,
+    ...sandboxConfig(pod, settings, place),
+    attempt,
+    image,
     labels: {
       ...podLabels(pod, settings),
       [LABEL.type]: TYPE_SANDBOX,
-      [LABEL.restartCount]: String(how.attempt),
+      [LABEL.restartCount]: String(attempt),
     },
-    // A Docker daemon that shuts down signals all containers at once. With a shared PID namespace
-    // the sandbox is process 1, and its exit would kill the other containers, so it gets the pod's
-    // grace period. Any other sandbox would ignore SIGTERM and delay the daemon, so it gets
-    // SIGKILL.
-    ...(shareProcessNamespace
-      ? { command: PAUSE_REAPING_COMMAND, stopSeconds: graceSecondsOf(pod) }
-      : { command: PAUSE_COMMAND, stopSignal: 'SIGKILL' }),
-    ...(hostNetwork ? {} : { hostname: utsHostnameOf(pod, clusterDomain) }),
-    network: hostNetwork ? 'host' : 'private',
-    ipc: hostIPC ? 'host' : 'shareable',
-    pid: hostPID ? 'host' : 'private',
-    resources: {
-      cpuShares: SANDBOX_CPU_SHARES,
-      oomScoreAdj: sandboxOomScoreAdj(settings),
-      ...cgroupParent(how.parentGroup),
-    },
-    ...(Object.keys(sysctls).length > 0 ? { sysctls } : {}),
-    ...(seLinux.length > 0 ? { security: { seLinux } } : {}),
-    ...(how.runtime ? { runtime: how.runtime } : {}),
+    annotations: pod.metadata.annotations ?? {},
+    sysctls: sysctlsOf(pod),
+    seLinux: sandboxSeLinux(pod),
+    oomScoreAdj: sandboxOomScoreAdj(settings),
   };
 }
 
@@ -85,12 +89,6 @@ export function hostPortsOf(pod: Pod): HostPort[] {
   );
 }
 
-/** Docker-style name, unique per attempt. */
-export function runtimeName(pod: Pod, container: string, attempt: number): string {
-  const { name, namespace = 'default', uid = '' } = pod.metadata;
-  return `skein_${container}_${name}_${namespace}_${uid}_${attempt}`;
-}
-
 export function podLabels(pod: Pod, settings: NodeSettings): Record<string, string> {
   return {
     [LABEL.node]: settings.nodeName,
@@ -98,10 +96,6 @@ export function podLabels(pod: Pod, settings: NodeSettings): Record<string, stri
     [LABEL.podName]: pod.metadata.name,
     [LABEL.podNamespace]: pod.metadata.namespace ?? 'default',
   };
-}
-
-export function cgroupParent(parentGroup: string | undefined): RuntimeResources {
-  return parentGroup === undefined ? {} : { parentGroup };
 }
 
 /**

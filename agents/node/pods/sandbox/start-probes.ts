@@ -7,7 +7,7 @@ import { withTimeout } from '../common/deadlines.ts';
 import { LABEL } from '../common/labels.ts';
 import type { PodServices } from '../deps.ts';
 import type { PodNetwork } from '../ports.ts';
-import { PAUSE_COMMAND } from '../runtime/sandbox-image.ts';
+import { expectRuntimeAttachment } from './runtime-network.ts';
 
 type Ports = Pick<PodServices, 'runtime' | 'clock' | 'settings'> & {
   readonly evidence: Evidence;
@@ -39,7 +39,7 @@ export function addStartProbes(ports: Ports): () => void {
   const ofSandbox: Probe = {
     what: 'the start of a test sandbox',
     patienceMs: SANDBOX_PATIENCE_MS,
-    // Docker may keep its files on any disk.
+    // The runtime may keep its files on any disk.
     load: diskLoadMeter(),
     run({ signal }) {
       evidence.doubt('disk');
@@ -58,8 +58,8 @@ export function addStartProbes(ports: Ports): () => void {
 }
 
 /**
- * Starts, connects and removes a pause container. It has no labels of a pod, so no pod actor adopts
- * it. Its name is fixed, so the next test replaces a container that a crash has left.
+ * Starts, connects and removes a sandbox. It has no labels of a pod, so no pod actor adopts
+ * it. Its name is fixed, so the next test replaces a sandbox that a crash has left.
  */
 async function startTestSandbox(ports: Ports, signal: AbortSignal): Promise<void> {
   const { runtime, clock, settings } = ports;
@@ -67,27 +67,37 @@ async function startTestSandbox(ports: Ports, signal: AbortSignal): Promise<void
   // The cleanup must also run after an abort.
   const cleanup = { clock, signal: new AbortController().signal };
   await runtime.ensureSandboxImage(image, signal);
-  const id = await runtime.create(
+  const network = await ports.probeNetwork?.();
+  const connectsItself = runtime.useNetwork !== undefined;
+  using _expected =
+    network && (await expectRuntimeAttachment({ runtime, network }, { clock, signal }));
+  const pod = { namespace: 'kube-system', name: PROBE_NAME, uid: `${PROBE_NAME}-${nodeName}` };
+  const id = await runtime.runSandbox(
     {
-      name: `${PROBE_NAME}_${nodeName}`,
+      pod,
+      attempt: 0,
       image,
       labels: { [LABEL.node]: nodeName },
-      command: PAUSE_COMMAND,
-      stopSignal: 'SIGKILL',
-      network: 'private',
-      ipc: 'private',
-      pid: 'private',
+      // A runtime that runs the CNI plugins itself skips them only for the host's network.
+      hostNetwork: connectsItself && network === undefined,
+      hostIpc: false,
+      pid: 'container',
     },
     signal,
   );
   try {
-    await runtime.start(id, signal);
-    const network = await ports.probeNetwork?.();
     if (network === undefined) return;
-    const pid = (await runtime.inspect(id, signal))?.pid;
+    const { pid, cniResult } = (await runtime.inspect(id, signal)) ?? {};
     if (!pid) throw new Error('the sandbox ended right after its start');
-    const owner = { podUid: PROBE_NAME, namespace: 'kube-system', name: PROBE_NAME };
-    const target = { ...owner, containerId: id, netnsPath: `/proc/${pid}/ns/net`, hostPorts: [] };
+    const target = {
+      podUid: PROBE_NAME,
+      namespace: pod.namespace,
+      name: pod.name,
+      containerId: id,
+      netnsPath: `/proc/${pid}/ns/net`,
+      hostPorts: [],
+      ...(connectsItself && { byRuntime: { result: cniResult } }),
+    };
     try {
       await network.attach(target, signal);
     } finally {

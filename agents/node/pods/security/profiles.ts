@@ -8,6 +8,9 @@ import { readTextFile } from '../../../../src/lib/decode-text.ts';
 import { messageOf } from '../../../../src/lib/errors.ts';
 import type { Pod } from '../../../common/kinds.ts';
 import { type AnyContainer, containersOf } from '../common/pod-spec.ts';
+import type { RuntimeSecurity } from '../ports.ts';
+
+export type SeccompOptions = Pick<RuntimeSecurity, 'seccomp' | 'seccompPath'>;
 
 export type Profile =
   | { readonly kind: 'default' }
@@ -44,19 +47,18 @@ export function needsAppArmor(pod: Pod): boolean {
 }
 
 /**
- * The seccomp option for the runtime: the profile's JSON, `unconfined`, or undefined for
- * RuntimeDefault. `directory` is the seccomp root. Rejects for an unreadable or invalid profile.
+ * The seccomp options for the runtime; none for RuntimeDefault. `directory` is the seccomp root. Rejects for an unreadable or invalid profile.
  */
-export async function seccompText(
+export async function seccompOptions(
   profile: Profile | undefined,
   directory: string,
-): Promise<string | undefined> {
-  if (profile === undefined || profile.kind === 'default') return undefined;
-  if (profile.kind === 'unconfined') return 'unconfined';
+): Promise<SeccompOptions> {
+  if (profile === undefined || profile.kind === 'default') return {};
+  if (profile.kind === 'unconfined') return { seccomp: 'unconfined' };
   const path = join(directory, profile.name);
   try {
     if (!path.startsWith(`${directory}/`)) throw new Error('it lies outside the directory');
-    return JSON.stringify(JSON.parse(await readTextFile(path)));
+    return { seccomp: JSON.stringify(JSON.parse(await readTextFile(path))), seccompPath: path };
   } catch (error) {
     throw new Error(`cannot load seccomp profile "${path}": ${messageOf(error)}`);
   }

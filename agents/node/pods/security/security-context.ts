@@ -4,8 +4,8 @@ import { INT32_MAX } from '../../../../src/resources/common/values-validation.ts
 import type { Pod } from '../../../common/kinds.ts';
 import { type AnyContainer, containersOf, podLabel } from '../common/pod-spec.ts';
 import type { ImageAccounts, RuntimeSecurity, SeLinuxLabels } from '../ports.ts';
-import { withImageGroups } from './image-groups.ts';
-import { appArmorOf, needsAppArmor, type Profile } from './profiles.ts';
+import { isStrict, withImageGroups } from './image-groups.ts';
+import { appArmorOf, needsAppArmor, type Profile, type SeccompOptions } from './profiles.ts';
 import { containerSeLinux } from './selinux.ts';
 import { sysctlProblem } from './sysctls.ts';
 
@@ -28,8 +28,8 @@ export type SecurityFacts = {
   readonly volumeGroups?: readonly number[];
   /** Given only where `needsAccounts` holds. */
   readonly accounts?: ImageAccounts | undefined;
-  /** See `seccompText`. */
-  readonly seccomp?: string | undefined;
+  /** Default: the runtime's profile. */
+  readonly seccomp?: SeccompOptions;
   /** Default none: the machine has no SELinux. */
   readonly sandboxLabels?: SeLinuxLabels | undefined;
 };
@@ -51,12 +51,13 @@ export function securityOf(pod: Pod, spec: AnyContainer, facts: SecurityFacts): 
   return {
     ...(user === undefined ? {} : { user }),
     ...(groups.length > 0 ? { groups } : {}),
+    ...(isStrict(pod) ? { hasStrictGroups: true } : {}),
     ...(capAdd ? { capAdd } : {}),
     ...(own.capabilities?.drop ? { capDrop: own.capabilities.drop } : {}),
     ...(own.privileged ? { privileged: true } : {}),
     ...(own.readOnlyRootFilesystem ? { readOnlyRoot: true } : {}),
     ...(own.allowPrivilegeEscalation === false ? { noNewPrivileges: true } : {}),
-    ...(seccomp === undefined ? {} : { seccomp }),
+    ...seccomp,
     ...(appArmor?.kind === 'unconfined' ? { appArmor: 'unconfined' } : {}),
     ...(appArmor?.kind === 'localhost' ? { appArmor: appArmor.name } : {}),
     ...(seLinux.length > 0 ? { seLinux } : {}),

@@ -3,6 +3,7 @@
 import type { Pod } from '../../../common/kinds.ts';
 import type { RestartBackoffOptions } from '../common/settings.ts';
 import { isStatic } from '../common/static-pods.ts';
+import type { RuntimeName } from '../ports.ts';
 import type { ContainerRecord, PodResize } from './containers.ts';
 import type { Lifecycle, ResizePending, Sandbox, Shutdown, Volumes } from './pod.ts';
 
@@ -19,6 +20,8 @@ export type PodRecord = {
   readonly clockDoubt?: { readonly isStartLocal: boolean } | undefined;
   /** The node's CrashLoopBackOff settings. */
   readonly restartBackoff: RestartBackoffOptions;
+  /** The node's container runtime. */
+  readonly runtime: RuntimeName;
 
   /** A chaos experiment has frozen the containers. Default false. */
   readonly isHeldDown?: boolean;

@@ -171,9 +171,9 @@ function containerStatus(
     name: container.name,
     image: id ? taggedName(spec.image ?? '') : (spec.image ?? ''),
     imageID: imageId,
-    ...(id ? { containerID: `docker://${id}` } : {}),
+    ...(id ? { containerID: `${record.runtime}://${id}` } : {}),
     state: stateOf(record, container),
-    lastState: lastStateOf(container),
+    lastState: lastStateOf(record, container),
     ready: role === 'init' ? initSucceeded : isReady(container) && !record.isHeldDown,
     restartCount: container.restartCount,
     started,
@@ -224,7 +224,7 @@ export function stateOf(record: PodRecord, container: ContainerRecord): Containe
         const message = exit.message ? { message: exit.message } : {};
         return { waiting: { reason: 'RunContainerError', ...message } };
       }
-      return { terminated: terminated(exit) };
+      return { terminated: terminated(record, exit) };
     }
     case 'starting':
       return { waiting: { reason: waitingReason(record, container) } };
@@ -247,13 +247,16 @@ function waitingReason(record: PodRecord, container: ContainerRecord): string {
     : 'ContainerCreating';
 }
 
-function lastStateOf({ phase, last }: ContainerRecord): ContainerState {
+function lastStateOf(record: PodRecord, { phase, last }: ContainerRecord): ContainerState {
   if (last === undefined) return {};
   if (phase.kind === 'exited' && phase.exit.containerId === last.containerId) return {};
-  return { terminated: terminated(last) };
+  return { terminated: terminated(record, last) };
 }
 
-function terminated(exit: ContainerExit): NonNullable<ContainerState['terminated']> {
+function terminated(
+  { runtime }: PodRecord,
+  exit: ContainerExit,
+): NonNullable<ContainerState['terminated']> {
   const { exitCode, reason, message, containerId, startedAtMs, finishedAtMs } = exit;
   return {
     exitCode,
@@ -261,6 +264,6 @@ function terminated(exit: ContainerExit): NonNullable<ContainerState['terminated
     ...(message ? { message } : {}),
     ...(startedAtMs > 0 ? { startedAt: isoSeconds(startedAtMs) } : {}),
     ...(finishedAtMs > 0 ? { finishedAt: isoSeconds(finishedAtMs) } : {}),
-    ...(containerId ? { containerID: `docker://${containerId}` } : {}),
+    ...(containerId ? { containerID: `${runtime}://${containerId}` } : {}),
   };
 }

@@ -1,7 +1,7 @@
 /** Explains a container whose image is not on its node. */
 
 import { taggedName } from '../../../../agents/node/pods/images/names.ts';
-import { isRegistryUnreachable } from '../../../../agents/node/pods/runtime/docker-errors.ts';
+import { isRegistryUnreachable } from '../../../../agents/node/pods/runtime/docker/docker-errors.ts';
 import type { Remedy } from '../../../contracts/diagnostics.ts';
 import { nearMiss } from '../../../lib/near-miss.ts';
 import { parseImageName } from '../../../resources/core/pod/image-name.ts';

@@ -9,7 +9,7 @@
 
 import { link, mkdir, open, readdir, readFile, rm, stat } from 'node:fs/promises';
 import { basename, dirname } from 'node:path';
-import type { LogFile } from '../../../../agents/node/pods/runtime/log-files.ts';
+import type { LogFile } from '../../../../agents/node/pods/runtime/logs/log-files.ts';
 import { isRecord } from '../../../lib/is-record.ts';
 import { jsonOrUndefined } from '../../../lib/json-or-undefined.ts';
 import { ifMissing } from '../../../lib/missing-files.ts';

@@ -1,7 +1,7 @@
 /** What a replica asks each node, and the node's answer: one JSON object a line. */
 
 import * as v from 'valibot';
-import { fixedTime } from '../../../../agents/node/pods/runtime/log-entries.ts';
+import { fixedTime } from '../../../../agents/node/pods/runtime/logs/log-entries.ts';
 import { type Infer, listOf, matching } from '../../../lib/schema.ts';
 import type { Selector } from '../../../resources/common/labels.ts';
 import type { SearchKind } from './search.ts';

@@ -2,8 +2,8 @@
 
 import { promisify } from 'node:util';
 import { gunzip } from 'node:zlib';
-import { fixedTime, parseEntry } from '../../../../agents/node/pods/runtime/log-entries.ts';
-import { openLogFiles } from '../../../../agents/node/pods/runtime/log-files.ts';
+import { fixedTime, parseEntry } from '../../../../agents/node/pods/runtime/logs/log-entries.ts';
+import { openLogFiles } from '../../../../agents/node/pods/runtime/logs/log-files.ts';
 import { messageOf, SkeinError } from '../../../lib/errors.ts';
 import { type OpenFile, openKept } from '../keep/kept-files.ts';
 import { entryPattern } from '../lines/entry-pattern.ts';

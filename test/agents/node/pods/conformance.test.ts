@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { Readable } from 'node:stream';
 import t, { type Test } from 'tap';
 import type { Container, Pod } from '../../../../agents/common/kinds.ts';
-import type { ContainerRequest } from '../../../../agents/node/pods/ports.ts';
+import type { ContainerSpec } from '../../../../agents/node/pods/runtime/docker/container-spec.ts';
 import { buildImageArchive } from '../../../../src/lab/image-archive.ts';
 import { MemoryImages } from './memory-images.ts';
 import { isReady } from './support/cluster.ts';
@@ -19,9 +19,9 @@ const { signal } = new AbortController();
 
 /** Runs the pod `a`, and returns what the runtime was asked to create for its container. */
 async function requestOf({ node, runtime }: World, spec: Partial<Pod['spec']>) {
-  const requests: ContainerRequest[] = [];
-  const create = runtime.create.bind(runtime);
-  runtime.create = (request, signal) => {
+  const requests: ContainerSpec[] = [];
+  const create = runtime.createContainer.bind(runtime);
+  runtime.createContainer = (request, signal) => {
     requests.push(request);
     return create(request, signal);
   };
@@ -159,8 +159,8 @@ t.test('image volumes: with pullPolicy Always a local image is pulled again', as
   const reference = 'model:1';
   // Any archive serves as the files of the exported container.
   const tar = await buildImageArchive([{ reference, files: [] }]);
-  const exportContainer = async () => Readable.from([tar]);
-  const imageStore = Object.assign(new MemoryImages(), { exportContainer });
+  const exportFiles = async () => ({ archive: Readable.from([tar]), excluded: [] });
+  const imageStore = Object.assign(new MemoryImages(), { exportFiles });
   const w = await world(t, { deps: { imageStore } });
   const pulled: string[] = [];
   w.runtime.addImage(reference);

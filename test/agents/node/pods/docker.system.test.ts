@@ -2,7 +2,7 @@
 
 import t from 'tap';
 import type { Pod } from '../../../../agents/common/kinds.ts';
-import { createDockerRuntime } from '../../../../agents/node/pods/runtime/docker-runtime.ts';
+import { createDockerRuntime } from '../../../../agents/node/pods/runtime/docker/docker-runtime.ts';
 import { PAUSE_REAPING_COMMAND } from '../../../../agents/node/pods/runtime/sandbox-image.ts';
 import { systemMounter } from '../../../../agents/node/pods/volumes/mounter.ts';
 import { createLogger } from '../../../../src/lib/logger.ts';

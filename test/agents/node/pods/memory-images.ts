@@ -115,9 +115,11 @@ export class MemoryImages implements ImageStore {
     this.#add(image.config, image.layers, { tags });
   }
 
-  async exportContainer(id: string): Promise<never> {
-    throw new SkeinError('runtime-failed', `no such container: ${id}`);
+  async exportFiles(id: string): Promise<never> {
+    throw new SkeinError('runtime-failed', `${id} has no files`);
   }
+
+  async endExport(): Promise<void> {}
 
   async inUse(signal: AbortSignal): Promise<ReadonlySet<string>> {
     check(signal);

@@ -1,6 +1,7 @@
 /**
  * An in-memory ContainerRuntime for tests and the simulator. Its containers run the few shell
- * commands of `memory-program.ts`; calls can be made to fail or hang.
+ * commands of `memory-program.ts`; calls can be made to fail or hang. As in Docker, a sandbox is a
+ * container, and faults are aimed by Docker's names.
  */
 
 import type {
@@ -16,8 +17,15 @@ import type {
   PullOutcome,
   RuntimeContainerState,
   RuntimeInfo,
+  RuntimeName,
+  SandboxRequest,
   SeLinuxLabels,
 } from '../../../../agents/node/pods/ports.ts';
+import {
+  type ContainerSpec,
+  pauseContainerOf,
+  podContainerOf,
+} from '../../../../agents/node/pods/runtime/docker/container-spec.ts';
 import type {
   ExecOptions,
   ExecSession,
@@ -33,7 +41,7 @@ type Operation = 'resize' | 'create' | 'start' | 'stop' | 'inspect' | 'remove' |
 
 type Held = {
   readonly id: string;
-  readonly request: ContainerRequest;
+  readonly request: ContainerSpec;
   readonly createdAtMs: number;
   readonly pid: number;
   limits: ContainerLimits;
@@ -56,6 +64,7 @@ const LOG_LINES_MAX = 10_000;
 const NEVER = new Promise<never>(() => {});
 
 export class MemoryRuntime implements ContainerRuntime {
+  name: RuntimeName = 'docker';
   readonly #clock: Clock;
   readonly #containers = new Map<string, Held>();
   readonly #images = new Map<string, ImageInfo>();
@@ -159,7 +168,22 @@ export class MemoryRuntime implements ContainerRuntime {
     this.#watchers.delete(listener);
   }
 
-  async create(request: ContainerRequest, signal: AbortSignal): Promise<string> {
+  async runSandbox(request: SandboxRequest, signal: AbortSignal): Promise<string> {
+    const id = await this.createContainer(pauseContainerOf(request), signal);
+    try {
+      await this.start(id, signal);
+      return id;
+    } catch (error) {
+      await this.remove(id, new AbortController().signal);
+      throw error;
+    }
+  }
+
+  create(request: ContainerRequest, signal: AbortSignal): Promise<string> {
+    return this.createContainer(podContainerOf(request), signal);
+  }
+
+  async createContainer(request: ContainerSpec, signal: AbortSignal): Promise<string> {
     await this.#maybeFail('create', request.name, signal);
     if (!this.#images.has(request.image)) throw failed(`No such image: ${request.image}`);
     const { runtime = RUNTIME } = request;

@@ -345,7 +345,7 @@ t.test('pods: orphaned containers are removed', async (t) => {
   const request = { name: 'x', image: 'busybox:1', labels, command: ['sleep', '1000'] };
   const modes = { network: 'private', ipc: 'private', pid: 'private' } as const;
   const signal = new AbortController().signal;
-  await runtime.start(await runtime.create({ ...request, ...modes }, signal), signal);
+  await runtime.start(await runtime.createContainer({ ...request, ...modes }, signal), signal);
   runtime.reconnect();
   await until('it is removed', 10_000, async () => (await containersOf(w, 'unknown')).length === 0);
   t.equal((await containersOf(w, 'known')).length, 2);

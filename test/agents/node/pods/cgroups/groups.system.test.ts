@@ -6,7 +6,7 @@ import type { Pod } from '../../../../../agents/common/kinds.ts';
 import { createControlGroups } from '../../../../../agents/node/pods/cgroups/groups.ts';
 import { Hierarchies } from '../../../../../agents/node/pods/cgroups/hierarchies.ts';
 import { LABEL } from '../../../../../agents/node/pods/common/labels.ts';
-import { createDockerRuntime } from '../../../../../agents/node/pods/runtime/docker-runtime.ts';
+import { createDockerRuntime } from '../../../../../agents/node/pods/runtime/docker/docker-runtime.ts';
 import { systemMounter } from '../../../../../agents/node/pods/volumes/mounter.ts';
 import { silentLogger } from '../../../../../src/lib/logger.ts';
 import { startDockerd, until } from '../../../../support/dockerd.ts';

@@ -16,6 +16,7 @@ import {
   restartBackoffUpTo,
 } from '../../../../../agents/node/pods/containers/restart-policy.ts';
 import { serviceEnv } from '../../../../../agents/node/pods/containers/service-env.ts';
+import { podContainerOf } from '../../../../../agents/node/pods/runtime/docker/container-spec.ts';
 import { qosClassOf } from '../../../../../src/resources/core/pod/qos.ts';
 import { pod } from '../support/records.ts';
 
@@ -193,7 +194,7 @@ t.test('requests: a container gets its expanded command and its limits', async (
     mounts: [],
     security: { imageUser: '' },
   });
-  t.match(request, {
+  t.match(podContainerOf(request), {
     name: 'skein_main_web_default_uid-1_2',
     command: ['run', 'me'],
     env: ['WHO=me'],

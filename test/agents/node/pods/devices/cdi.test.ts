@@ -36,9 +36,14 @@ t.test('cdi: resolves by directory, and names what it cannot apply', async (t) =
     name: '',
     image: '',
     labels: {},
-    network: 'host',
-    ipc: 'host',
-    pid: 'host',
+    attempt: 0,
+    sandboxId: '',
+    sandbox: {
+      pod: { namespace: '', name: '', uid: '' },
+      hostNetwork: true,
+      hostIpc: true,
+      pid: 'host',
+    },
     env: ['A=own', 'B=own'],
   } as const;
   t.strictSame(withEdits(own, [{ env: ['B=plugin', 'C=plugin'] }], await resolve('a')), {

@@ -11,7 +11,7 @@ import t, { type Test } from 'tap';
 import type { Pod } from '../../../../../agents/common/kinds.ts';
 import { DraDrivers } from '../../../../../agents/node/pods/devices/dra-drivers.ts';
 import { listenForPlugins } from '../../../../../agents/node/pods/devices/kubelet-socket.ts';
-import type { ContainerRequest } from '../../../../../agents/node/pods/ports.ts';
+import type { ContainerSpec } from '../../../../../agents/node/pods/runtime/docker/container-spec.ts';
 import { silentLogger as log } from '../../../../../src/lib/logger.ts';
 import { withConsumer } from '../../../../../src/resources/common/device-claims.ts';
 import {
@@ -49,9 +49,9 @@ async function start(t: Test) {
     await rm(kubeletDir, { recursive: true, force: true });
   });
   const { node, runtime } = await world(t, { agent: { kubeletDir, cdiDirs: [cdiDir] } });
-  const requests = new Map<string, ContainerRequest>();
-  const create = runtime.create.bind(runtime);
-  runtime.create = async (request, signal) => {
+  const requests = new Map<string, ContainerSpec>();
+  const create = runtime.createContainer.bind(runtime);
+  runtime.createContainer = async (request, signal) => {
     const id = await create(request, signal);
     requests.set(id, request);
     return id;

@@ -4,7 +4,7 @@ import { totalmem } from 'node:os';
 import t from 'tap';
 import type { Pod } from '../../../../../agents/common/kinds.ts';
 import { Hierarchies } from '../../../../../agents/node/pods/cgroups/hierarchies.ts';
-import { createDockerRuntime } from '../../../../../agents/node/pods/runtime/docker-runtime.ts';
+import { createDockerRuntime } from '../../../../../agents/node/pods/runtime/docker/docker-runtime.ts';
 import { systemMounter } from '../../../../../agents/node/pods/volumes/mounter.ts';
 import { startDockerd, until } from '../../../../support/dockerd.ts';
 import { isReady, NODE, TestNode } from '../support/cluster.ts';

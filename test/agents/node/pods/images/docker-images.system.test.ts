@@ -1,7 +1,7 @@
 /** Docker's store passes the suite that the one in memory passes. */
 
 import t from 'tap';
-import { createDockerImages } from '../../../../../agents/node/pods/runtime/docker-images.ts';
+import { createDockerImages } from '../../../../../agents/node/pods/runtime/docker/docker-images.ts';
 import { startDockerd } from '../../../../support/dockerd.ts';
 import { storeConformance } from './store-conformance.ts';
 

@@ -7,8 +7,8 @@ import t, { type Test } from 'tap';
 import type { Pod } from '../../../../../agents/common/kinds.ts';
 import { nodefsLevel, readThreshold } from '../../../../../agents/node/pods/eviction/thresholds.ts';
 import { ImageVolumes } from '../../../../../agents/node/pods/images/image-volumes.ts';
-import { createDockerImages } from '../../../../../agents/node/pods/runtime/docker-images.ts';
-import { createDockerRuntime } from '../../../../../agents/node/pods/runtime/docker-runtime.ts';
+import { createDockerImages } from '../../../../../agents/node/pods/runtime/docker/docker-images.ts';
+import { createDockerRuntime } from '../../../../../agents/node/pods/runtime/docker/docker-runtime.ts';
 import { systemMounter } from '../../../../../agents/node/pods/volumes/mounter.ts';
 import { buildImageArchive } from '../../../../../src/lab/image-archive.ts';
 import { runCommand } from '../../../../../src/lib/linux/command.ts';
@@ -43,8 +43,10 @@ t.test('image volumes: an extraction leaves the reserved space free', async (t) 
   }
   const volumes = new ImageVolumes(
     {
-      runtime: { create: async () => 'id', remove: async () => {} },
-      store: { exportContainer: async () => chunks() },
+      store: {
+        exportFiles: async () => ({ archive: chunks(), excluded: [] }),
+        endExport: async () => {},
+      },
       nodeName: 'n1',
       reservedBytes: (capacityBytes) =>
         nodefsLevel([{ ...readThreshold('nodefs.available<50%'), graceMs: 0 }], capacityBytes),

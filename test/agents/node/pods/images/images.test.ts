@@ -249,8 +249,10 @@ t.test(
 
 t.test('images: the status names where an image was pulled from, or what it is', async (t) => {
   const image = { id: 'sha256:1', sizeBytes: 1, user: '', digests: ['app@sha256:2'] };
-  t.equal(imageIdOf(image), 'docker-pullable://app@sha256:2');
-  t.equal(imageIdOf({ ...image, digests: [] }), 'docker://sha256:1');
+  t.equal(imageIdOf(image, 'docker'), 'docker-pullable://app@sha256:2');
+  t.equal(imageIdOf({ ...image, digests: [] }, 'docker'), 'docker://sha256:1');
+  t.equal(imageIdOf(image, 'containerd'), 'app@sha256:2');
+  t.equal(imageIdOf({ ...image, digests: [] }, 'containerd'), 'sha256:1');
 });
 
 t.test('images: a container does not wait for a hanging pull of a loaded image', async (t) => {

@@ -6,8 +6,8 @@ import t, { type Test } from 'tap';
 import { Images } from '../../../../../agents/node/pods/images/images.ts';
 import type { Keyring } from '../../../../../agents/node/pods/images/keyring.ts';
 import type { RegistryAuth } from '../../../../../agents/node/pods/ports.ts';
-import { createDockerImages } from '../../../../../agents/node/pods/runtime/docker-images.ts';
-import { createDockerRuntime } from '../../../../../agents/node/pods/runtime/docker-runtime.ts';
+import { createDockerImages } from '../../../../../agents/node/pods/runtime/docker/docker-images.ts';
+import { createDockerRuntime } from '../../../../../agents/node/pods/runtime/docker/docker-runtime.ts';
 import { systemClock as clock } from '../../../../../src/lib/clock.ts';
 import { createAuthority, type KeyPair } from '../../../../../src/lib/x509.ts';
 import {

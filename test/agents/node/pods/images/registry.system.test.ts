@@ -4,7 +4,7 @@ import { chmod, mkdir, readFile, writeFile } from 'node:fs/promises';
 import t from 'tap';
 import { type EnsureOptions, Images } from '../../../../../agents/node/pods/images/images.ts';
 import { Keyring } from '../../../../../agents/node/pods/images/keyring.ts';
-import { createDockerRuntime } from '../../../../../agents/node/pods/runtime/docker-runtime.ts';
+import { createDockerRuntime } from '../../../../../agents/node/pods/runtime/docker/docker-runtime.ts';
 import { systemClock } from '../../../../../src/lib/clock.ts';
 import type { Logger } from '../../../../../src/lib/logger.ts';
 import { startDockerd } from '../../../../support/dockerd.ts';

@@ -12,8 +12,8 @@ import { Keyring } from '../../../../../agents/node/pods/images/keyring.ts';
 import { type ImagePeers, PeerImages } from '../../../../../agents/node/pods/images/peer-images.ts';
 import { removeImage } from '../../../../../agents/node/pods/images/removal.ts';
 import { imageDisk } from '../../../../../agents/node/pods/images/store.ts';
-import { createDockerImages } from '../../../../../agents/node/pods/runtime/docker-images.ts';
-import { createDockerRuntime } from '../../../../../agents/node/pods/runtime/docker-runtime.ts';
+import { createDockerImages } from '../../../../../agents/node/pods/runtime/docker/docker-images.ts';
+import { createDockerRuntime } from '../../../../../agents/node/pods/runtime/docker/docker-runtime.ts';
 import { busyboxImage, readBusybox } from '../../../../../scripts/lib/images.ts';
 import { checkDocker } from '../../../../../src/host/doctor/docker-checks.ts';
 import { buildImageArchive } from '../../../../../src/lab/image-archive.ts';
@@ -110,7 +110,7 @@ for (const { daemon, dockerd, store, peers, pull } of [classic, containerd]) {
       ] as const) {
         const outcome = await pull(name);
         t.equal(
-          outcome.kind === 'pulled' ? imageIdOf(outcome.image) : outcome,
+          outcome.kind === 'pulled' ? imageIdOf(outcome.image, 'docker') : outcome,
           `docker-pullable://${exact}`,
         );
         t.match(await peers.offer(name, signal), { isHandmade: false });

@@ -4,7 +4,7 @@ import { mkdir, readdir, readFile, readlink, rm, writeFile } from 'node:fs/promi
 import { join } from 'node:path';
 import t from 'tap';
 import type { Pod } from '../../../../../agents/common/kinds.ts';
-import { createDockerRuntime } from '../../../../../agents/node/pods/runtime/docker-runtime.ts';
+import { createDockerRuntime } from '../../../../../agents/node/pods/runtime/docker/docker-runtime.ts';
 import { systemMounter } from '../../../../../agents/node/pods/volumes/mounter.ts';
 import { createLogger } from '../../../../../src/lib/logger.ts';
 import { startDockerd, until } from '../../../../support/dockerd.ts';

@@ -1,28 +1,16 @@
-/** The conformance suite of container runtimes: Docker and the one in memory alike. */
+/** The conformance suite of container runtimes: Docker, containerd and the one in memory alike. */
 
 import type { Test } from 'tap';
+import { SANDBOX_IMAGE } from '../../../../../agents/node/pods/common/settings.ts';
 import type {
   ContainerEvent,
   ContainerRequest,
   ContainerRuntime,
 } from '../../../../../agents/node/pods/ports.ts';
 import { until } from '../../../../support/dockerd.ts';
+import { runSandbox, sandboxOf, scriptIn } from './requests.ts';
 
 const signal = new AbortController().signal;
-let made = 0;
-
-function request(script: string, more: Partial<ContainerRequest> = {}): ContainerRequest {
-  return {
-    name: `conformance-${made++}`,
-    image: 'busybox:1',
-    labels: { suite: 'conformance' },
-    command: ['sh', '-c', script],
-    network: 'private',
-    ipc: 'private',
-    pid: 'private',
-    ...more,
-  };
-}
 
 async function textOf(source: AsyncIterable<Uint8Array>): Promise<string> {
   const chunks: Uint8Array[] = [];
@@ -32,6 +20,11 @@ async function textOf(source: AsyncIterable<Uint8Array>): Promise<string> {
 
 /** Runs the suite; the runtime has the image busybox:1 and reaches no registry. */
 export async function runtimeConformance(t: Test, runtime: ContainerRuntime): Promise<void> {
+  await runtime.ensureSandboxImage(SANDBOX_IMAGE, signal);
+  const shared = await runSandbox(runtime);
+  t.teardown(() => runtime.remove(shared.sandboxId, signal));
+  const request = (script: string, more?: Partial<ContainerRequest>) =>
+    scriptIn(shared, script, more);
   const run = async (script: string, more?: Partial<ContainerRequest>) => {
     const id = await runtime.create(request(script, more), signal);
     await runtime.start(id, signal);
@@ -51,7 +44,7 @@ export async function runtimeConformance(t: Test, runtime: ContainerRuntime): Pr
     const info = await ended(id);
     t.match(info, { exitCode: 3, oomKilled: false, pid: 0, labels: { suite: 'conformance' } });
     t.ok(info && info.startedAtMs > 0 && info.finishedAtMs >= info.startedAtMs);
-    t.match(info?.imageId, /^sha256:/);
+    t.match(info?.imageId, /sha256:[0-9a-f]{64}$/);
     await runtime.remove(id, signal);
     t.equal(await runtime.inspect(id, signal), undefined);
   });
@@ -155,23 +148,65 @@ export async function runtimeConformance(t: Test, runtime: ContainerRuntime): Pr
       message: /no-such-program/,
     });
     const info = await runtime.inspect(id, signal);
-    t.match(info, { startedAtMs: 0, exitCode: 127 });
+    t.match(info, { startedAtMs: 0, exitCode: /^12[78]$/ });
     t.match(info?.error, /no-such-program/);
     await runtime.remove(id, signal);
   });
 
-  t.test('runtime: nothing joins the namespaces of a container that has ended', async (t) => {
-    const sandboxId = await runtime.create(request('sleep 1000'), signal);
-    const body = {
-      ...request('sleep 1000'),
-      name: 'joins',
-      network: 'sandbox',
-      sandboxId,
-    } as const;
-    const id = await runtime.create(body, signal);
+  t.test('runtime: nothing starts in a sandbox that has been removed', async (t) => {
+    const own = await runSandbox(runtime);
+    const id = await runtime.create(request('sleep 1000', own), signal);
+    await runtime.remove(own.sandboxId, signal);
     await t.rejects(runtime.start(id, signal), { code: 'runtime-failed' });
-    t.match(await runtime.inspect(id, signal), { state: 'created', startedAtMs: 0 });
-    for (const made of [id, sandboxId]) await runtime.remove(made, signal);
+    t.match(await runtime.inspect(id, signal), { pid: 0, startedAtMs: 0 });
+    await runtime.remove(id, signal);
+  });
+
+  t.test('runtime: a sandbox is listed and watched like a container', async (t) => {
+    const labels = { suite: 'one-sandbox' };
+    const kinds: string[] = [];
+    let isConnected = false;
+    const stop = new AbortController();
+    t.teardown(() => stop.abort());
+    const listener = {
+      onConnected: () => {
+        isConnected = true;
+      },
+      onEvent: ({ kind }: ContainerEvent) => void kinds.push(kind),
+    };
+    void runtime.watch('suite=one-sandbox', listener, stop.signal);
+    await until('the stream is in place', 30_000, () => isConnected);
+    const { sandboxId: id } = await runSandbox(runtime, { labels });
+    t.match(await runtime.list('suite=one-sandbox', signal), [{ id, labels, state: 'running' }]);
+    t.ok(((await runtime.inspect(id, signal))?.pid ?? 0) > 0);
+    await runtime.remove(id, signal);
+    t.same(await runtime.list('suite=one-sandbox', signal), []);
+    await until('its removal is told', 30_000, () => kinds.includes('removed'));
+    t.same([...new Set(kinds)].sort(), ['exited', 'removed', 'started']);
+  });
+
+  t.test('runtime: a second sandbox of the same attempt replaces the first', async (t) => {
+    const sandbox = sandboxOf({ labels: { suite: 'twins' } });
+    await runtime.runSandbox(sandbox, signal);
+    const id = await runtime.runSandbox(sandbox, signal);
+    t.same(
+      (await runtime.list('suite=twins', signal)).map((one) => one.id),
+      [id],
+    );
+    await runtime.remove(id, signal);
+  });
+
+  t.test('runtime: an exited container and its log outlast the sandbox', async (t) => {
+    const labels = { suite: 'outlasting' };
+    const own = await runSandbox(runtime, { labels });
+    const id = await run('echo last words; exit 3', { ...own, labels });
+    await ended(id);
+    await runtime.remove(own.sandboxId, signal);
+    t.not((await runtime.inspect(own.sandboxId, signal))?.state, 'running');
+    t.match(await runtime.inspect(id, signal), { state: 'exited', exitCode: 3 });
+    t.equal(await textOf(await runtime.logs(id, {}, signal)), 'last words\n');
+    await runtime.remove(id, signal);
+    t.same(await runtime.list('suite=outlasting', signal), []);
   });
 
   t.test(
@@ -184,7 +219,10 @@ export async function runtimeConformance(t: Test, runtime: ContainerRuntime): Pr
         code: 'runtime-failed',
       });
       const names = (await runtime.images(signal)).flatMap(({ names }) => names);
-      t.ok(names.includes('busybox:1'));
+      t.ok(
+        names.some((name) => /(^|\/)busybox:1$/.test(name)),
+        `${names}`,
+      );
     },
   );
 

@@ -2,8 +2,8 @@
 
 import { readFile, writeFile } from 'node:fs/promises';
 import t from 'tap';
-import { createDockerRuntime } from '../../../../../agents/node/pods/runtime/docker-runtime.ts';
-import { correctOomScores } from '../../../../../agents/node/pods/runtime/exec-oom-score.ts';
+import { createDockerRuntime } from '../../../../../agents/node/pods/runtime/docker/docker-runtime.ts';
+import { correctOomScores } from '../../../../../agents/node/pods/runtime/docker/exec-oom-score.ts';
 import { readProcessStat } from '../../../../../src/lib/linux/process-stat.ts';
 import { startDockerd, until } from '../../../../support/dockerd.ts';
 
@@ -15,7 +15,7 @@ t.teardown(() => dockerd.stop());
 await dockerd.importBusybox('busybox:1');
 const runtime = createDockerRuntime({ socketPath: dockerd.socketPath });
 const { signal } = new AbortController();
-const id = await runtime.create(
+const id = await runtime.createContainer(
   {
     name: 'host',
     image: 'busybox:1',

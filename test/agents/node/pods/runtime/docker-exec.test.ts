@@ -3,7 +3,7 @@
 import { PassThrough } from 'node:stream';
 import type Docker from 'dockerode';
 import t from 'tap';
-import { attachSession } from '../../../../../agents/node/pods/runtime/docker-exec.ts';
+import { attachSession } from '../../../../../agents/node/pods/runtime/docker/docker-exec.ts';
 
 async function attach() {
   const stream = new PassThrough().resume();

@@ -1,8 +1,8 @@
 import { PassThrough } from 'node:stream';
 import type Docker from 'dockerode';
 import t from 'tap';
-import { isRegistryUnreachable } from '../../../../../agents/node/pods/runtime/docker-errors.ts';
-import { pullImage } from '../../../../../agents/node/pods/runtime/docker-pull.ts';
+import { isRegistryUnreachable } from '../../../../../agents/node/pods/runtime/docker/docker-errors.ts';
+import { pullImage } from '../../../../../agents/node/pods/runtime/docker/docker-pull.ts';
 import { VirtualClock } from '../../../../support/virtual-clock.ts';
 
 const settle = () => new Promise((resolve) => setImmediate(resolve));

@@ -3,7 +3,11 @@
 import t from 'tap';
 import type { Container, Pod } from '../../../../../agents/common/kinds.ts';
 import { containerRequest } from '../../../../../agents/node/pods/containers/container-request.ts';
-import { createBody } from '../../../../../agents/node/pods/runtime/docker-request.ts';
+import {
+  pauseContainerOf,
+  podContainerOf,
+} from '../../../../../agents/node/pods/runtime/docker/container-spec.ts';
+import { createBody } from '../../../../../agents/node/pods/runtime/docker/docker-request.ts';
 import { sandboxRequest } from '../../../../../agents/node/pods/sandbox/sandbox-request.ts';
 import { pod } from '../support/records.ts';
 
@@ -23,12 +27,14 @@ function containerBody(
     mounts: [],
     security: { imageUser: '' },
   });
-  return createBody(request, { logRotation, cgroupVersion });
+  return createBody(podContainerOf(request), { logRotation, cgroupVersion });
 }
 
 t.test('create: a sandbox has a lower OOM score than a Guaranteed container', async (t) => {
   const sandboxScore = (oomScoreMin: number) => {
-    const request = sandboxRequest(pod(), { ...NODE, oomScoreMin }, { image: 'pause', attempt: 0 });
+    const request = pauseContainerOf(
+      sandboxRequest(pod(), { ...NODE, oomScoreMin }, { image: 'pause', attempt: 0 }),
+    );
     return createBody(request, { logRotation, cgroupVersion: 2 }).HostConfig?.OomScoreAdj;
   };
   const limits = { cpu: '1', memory: '32Mi' };

@@ -6,7 +6,7 @@ import { buffer } from 'node:stream/consumers';
 import { inspect } from 'node:util';
 import t, { type Test } from 'tap';
 import { pack } from 'tar-stream';
-import { createDockerRuntime } from '../../../../../agents/node/pods/runtime/docker-runtime.ts';
+import { createDockerRuntime } from '../../../../../agents/node/pods/runtime/docker/docker-runtime.ts';
 import { systemClock } from '../../../../../src/lib/clock.ts';
 import { messageOf } from '../../../../../src/lib/errors.ts';
 

@@ -1,8 +1,8 @@
 /** Commands in containers whose caller gives up, and their terminals, on a real Docker daemon. */
 
 import t, { type Test } from 'tap';
-import { createDockerRuntime } from '../../../../../agents/node/pods/runtime/docker-runtime.ts';
-import { DETACH_KEYS } from '../../../../../agents/node/pods/runtime/terminal-input.ts';
+import { createDockerRuntime } from '../../../../../agents/node/pods/runtime/docker/docker-runtime.ts';
+import { DETACH_KEYS } from '../../../../../agents/node/pods/runtime/docker/terminal-input.ts';
 import type { ExecSession } from '../../../../../src/contracts/container-streams.ts';
 import { startDockerd, until } from '../../../../support/dockerd.ts';
 
@@ -22,7 +22,7 @@ const HOST = {
   ipc: 'private',
   pid: 'private',
 } as const;
-const id = await runtime.create(HOST, signal);
+const id = await runtime.createContainer(HOST, signal);
 await runtime.start(id, signal);
 
 /** Whether a process of the container has this word in its command line. */
@@ -121,7 +121,7 @@ t.test('exec: a terminal gets every key without waiting for the next', async (t)
 
 t.test('attach: a terminal gets every key without waiting for the next', async (t) => {
   const request = { ...HOST, name: 'terminal', command: ECHO_BYTES, stdin: true, tty: true };
-  const terminal = await runtime.create(request, signal);
+  const terminal = await runtime.createContainer(request, signal);
   await runtime.start(terminal, signal);
   await until('the terminal is raw', 30_000, () => isRaw(terminal));
   await typeInto(t, await runtime.attach(terminal, { ...streams, tty: true }, signal));

@@ -3,12 +3,12 @@ import { tmpdir } from 'node:os';
 import { gzipSync } from 'node:zlib';
 import type Docker from 'dockerode';
 import t, { type Test } from 'tap';
-import { EntryText, endsLine } from '../../../../../agents/node/pods/runtime/log-entries.ts';
+import { EntryText, endsLine } from '../../../../../agents/node/pods/runtime/logs/log-entries.ts';
 import {
   dockerLogs,
   type ReadLogOptions,
   readLog,
-} from '../../../../../agents/node/pods/runtime/log-reader.ts';
+} from '../../../../../agents/node/pods/runtime/logs/log-reader.ts';
 import { seededRandom } from '../../../../../src/lib/random.ts';
 
 /** Writes and rotates as Docker's json-file driver does. */

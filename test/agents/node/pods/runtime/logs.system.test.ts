@@ -1,7 +1,7 @@
 /** A real container whose log rotates while it is followed. */
 
 import t from 'tap';
-import { createDockerRuntime } from '../../../../../agents/node/pods/runtime/docker-runtime.ts';
+import { createDockerRuntime } from '../../../../../agents/node/pods/runtime/docker/docker-runtime.ts';
 import { startDockerd } from '../../../../support/dockerd.ts';
 
 const BURSTS = 16;
@@ -31,7 +31,7 @@ for (const [daemon, compress] of [
       logRotation: { fileMib: 1, files: 5 },
     });
     const { signal } = new AbortController();
-    const id = await runtime.create(
+    const id = await runtime.createContainer(
       {
         name: 'chatty',
         image: 'busybox:1',

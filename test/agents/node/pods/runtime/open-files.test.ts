@@ -1,7 +1,7 @@
 /** The limit of open files, from a directory that looks like /proc. */
 
 import t, { type Test } from 'tap';
-import { openFilesLimit } from '../../../../../agents/node/pods/runtime/open-files.ts';
+import { openFilesLimit } from '../../../../../agents/node/pods/runtime/docker/open-files.ts';
 import { testdir } from '../../../../support/testdir.ts';
 
 const MILLION = 1_048_576;

@@ -3,7 +3,7 @@
 import { mkdir } from 'node:fs/promises';
 import t from 'tap';
 import type { Pod } from '../../../../../agents/common/kinds.ts';
-import { createDockerRuntime } from '../../../../../agents/node/pods/runtime/docker-runtime.ts';
+import { createDockerRuntime } from '../../../../../agents/node/pods/runtime/docker/docker-runtime.ts';
 import { systemMounter } from '../../../../../agents/node/pods/volumes/mounter.ts';
 import { runCommand } from '../../../../../src/lib/linux/command.ts';
 import { startDockerd } from '../../../../support/dockerd.ts';

@@ -6,7 +6,7 @@ import { buffer } from 'node:stream/consumers';
 import t from 'tap';
 import { pack } from 'tar-stream';
 import type { Container, Pod } from '../../../../../agents/common/kinds.ts';
-import { createDockerRuntime } from '../../../../../agents/node/pods/runtime/docker-runtime.ts';
+import { createDockerRuntime } from '../../../../../agents/node/pods/runtime/docker/docker-runtime.ts';
 import { systemMounter } from '../../../../../agents/node/pods/volumes/mounter.ts';
 import { startDockerd } from '../../../../support/dockerd.ts';
 import { isReady, NODE, TestNode } from '../support/cluster.ts';

@@ -6,11 +6,11 @@ import t from 'tap';
 import type { Pod } from '../../../../../agents/common/kinds.ts';
 import type { AnyContainer } from '../../../../../agents/node/pods/common/pod-spec.ts';
 import type { RuntimeSecurity } from '../../../../../agents/node/pods/ports.ts';
-import { createBody } from '../../../../../agents/node/pods/runtime/docker-request.ts';
+import { createBody } from '../../../../../agents/node/pods/runtime/docker/docker-request.ts';
 import {
   appArmorOf,
   seccompOf,
-  seccompText,
+  seccompOptions,
 } from '../../../../../agents/node/pods/security/profiles.ts';
 import {
   checkPodSupported,
@@ -107,14 +107,17 @@ t.test('security: seccomp profiles are read only from the seccomp root', async (
   const at = join(root, 'seccomp');
   await writeFile(join(at, 'more/a.json'), '{ "defaultAction": "SCMP_ACT_ALLOW" }');
   await writeFile(join(root, 'outside.json'), '{}');
-  const text = (name: string) => seccompText({ kind: 'localhost', name }, at);
-  t.equal(await text('more/a.json'), '{"defaultAction":"SCMP_ACT_ALLOW"}');
+  const text = (name: string) => seccompOptions({ kind: 'localhost', name }, at);
+  t.strictSame(await text('more/a.json'), {
+    seccomp: '{"defaultAction":"SCMP_ACT_ALLOW"}',
+    seccompPath: join(at, 'more/a.json'),
+  });
   await t.rejects(text('none.json'), {
     message: /^cannot load seccomp profile ".*none.json": ENOENT/,
   });
   await t.rejects(text('../outside.json'), { message: /outside the directory$/ });
-  t.equal(await seccompText({ kind: 'default' }, at), undefined);
-  t.equal(await seccompText({ kind: 'unconfined' }, at), 'unconfined');
+  t.strictSame(await seccompOptions({ kind: 'default' }, at), {});
+  t.strictSame(await seccompOptions({ kind: 'unconfined' }, at), { seccomp: 'unconfined' });
 });
 
 t.test('security: a new pod that needs AppArmor is rejected without it', async (t) => {
@@ -136,7 +139,10 @@ t.test('security: every setting reaches the Docker request', async (t) => {
     readOnlyRootFilesystem: true,
     seLinuxOptions: { level: 's0:c1,c2' },
   };
-  const security = securityOf(pod(), main(context), { ...image, seccomp: 'unconfined' });
+  const security = securityOf(pod(), main(context), {
+    ...image,
+    seccomp: { seccomp: 'unconfined' },
+  });
   const body = createBody(
     {
       ...{ name: 'n', image: 'i', labels: {}, security },

@@ -117,8 +117,8 @@ t.test('pods: a pod can end while its init containers run again in a new sandbox
   const sandbox = (await containersOf(w, 'job')).find(
     ({ id, state }) => id !== main && state === 'running',
   );
-  const create = w.runtime.create.bind(w.runtime);
-  w.runtime.create = async (request, signal) => {
+  const create = w.runtime.createContainer.bind(w.runtime);
+  w.runtime.createContainer = async (request, signal) => {
     if (request.sandboxId) throw new Error('no space left');
     return create(request, signal);
   };

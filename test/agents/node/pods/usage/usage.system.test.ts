@@ -4,7 +4,7 @@ import { execFileSync } from 'node:child_process';
 import { mkdir, writeFile } from 'node:fs/promises';
 import t, { type Test } from 'tap';
 import { LABEL, TYPE_SANDBOX } from '../../../../../agents/node/pods/common/labels.ts';
-import { createDockerRuntime } from '../../../../../agents/node/pods/runtime/docker-runtime.ts';
+import { createDockerRuntime } from '../../../../../agents/node/pods/runtime/docker/docker-runtime.ts';
 import { UsageCollector } from '../../../../../agents/node/pods/usage/collector.ts';
 import { DetailsCollector } from '../../../../../agents/node/pods/usage/details.ts';
 import { systemClock } from '../../../../../src/lib/clock.ts';
@@ -31,7 +31,10 @@ async function measure(t: Test, daemon: DaemonName): Promise<void> {
       ...kind,
     };
     const how = { network: 'private', ipc: 'private', pid: 'private' } as const;
-    const id = await runtime.create({ name, image: 'busybox:1', labels, command, ...how }, signal);
+    const id = await runtime.createContainer(
+      { name, image: 'busybox:1', labels, command, ...how },
+      signal,
+    );
     await runtime.start(id, signal);
   };
   const run = async (name: string, script: string) => {

@@ -8,7 +8,7 @@ import type {
   ManagedMount,
   ReplicatedMounts,
 } from '../../../../../agents/node/common/managed-volumes.ts';
-import { createDockerRuntime } from '../../../../../agents/node/pods/runtime/docker-runtime.ts';
+import { createDockerRuntime } from '../../../../../agents/node/pods/runtime/docker/docker-runtime.ts';
 import { DetailsCollector } from '../../../../../agents/node/pods/usage/details.ts';
 import { systemMounter } from '../../../../../agents/node/pods/volumes/mounter.ts';
 import {

@@ -4,7 +4,7 @@ import { mkdir, readdir, readFile, statfs, symlink, writeFile } from 'node:fs/pr
 import { join } from 'node:path';
 import t from 'tap';
 import type { Pod } from '../../../../../agents/common/kinds.ts';
-import { createDockerRuntime } from '../../../../../agents/node/pods/runtime/docker-runtime.ts';
+import { createDockerRuntime } from '../../../../../agents/node/pods/runtime/docker/docker-runtime.ts';
 import { DetailsCollector } from '../../../../../agents/node/pods/usage/details.ts';
 import { UserFiles } from '../../../../../agents/node/pods/volumes/file-work.ts';
 import { systemMounter } from '../../../../../agents/node/pods/volumes/mounter.ts';

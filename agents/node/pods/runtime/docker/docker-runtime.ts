@@ -6,17 +6,17 @@ import type {
   ExecOptions,
   ExecSession,
   LogOptions,
-} from '../../../../src/contracts/container-streams.ts';
-import { abortError, sleep } from '../../../../src/lib/async.ts';
-import { backoffMs } from '../../../../src/lib/backoff.ts';
-import { type Clock, systemClock } from '../../../../src/lib/clock.ts';
-import { dockerAt } from '../../../../src/lib/docker-client.ts';
-import { exists } from '../../../../src/lib/missing-files.ts';
-import { http } from '../../../../src/lib/node-http.ts';
-import { entropyRandom, type Random } from '../../../../src/lib/random.ts';
-import type { LinuxContainerUser } from '../../../common/kinds.ts';
-import { Hierarchies } from '../cgroups/hierarchies.ts';
-import { digestOfTag } from '../images/names.ts';
+} from '../../../../../src/contracts/container-streams.ts';
+import { abortError, sleep } from '../../../../../src/lib/async.ts';
+import { backoffMs } from '../../../../../src/lib/backoff.ts';
+import { type Clock, systemClock } from '../../../../../src/lib/clock.ts';
+import { dockerAt } from '../../../../../src/lib/docker-client.ts';
+import { exists } from '../../../../../src/lib/missing-files.ts';
+import { http } from '../../../../../src/lib/node-http.ts';
+import { entropyRandom, type Random } from '../../../../../src/lib/random.ts';
+import type { LinuxContainerUser } from '../../../../common/kinds.ts';
+import { Hierarchies } from '../../cgroups/hierarchies.ts';
+import { digestOfTag } from '../../images/names.ts';
 import type {
   ContainerEvent,
   ContainerInspection,
@@ -33,59 +33,49 @@ import type {
   PullProgress,
   RegistryAuth,
   RuntimeInfo,
+  SandboxRequest,
   SeLinuxLabels,
-} from '../ports.ts';
-import { withheldCapabilities } from './capabilities.ts';
+} from '../../ports.ts';
+import { withheldCapabilities } from '../capabilities.ts';
+import { dockerLogs } from '../logs/log-reader.ts';
+import { LOG_ROTATION, type LogRotation, type RuntimeOptions } from '../options.ts';
+import { hasNamedPage } from '../pull-failure.ts';
+import { busyboxTar } from '../sandbox-image.ts';
+import { type ContainerSpec, pauseContainerOf, podContainerOf } from './container-spec.ts';
 import { ContainerdStore, dockerInfo, usesContainerdStore } from './containerd-store.ts';
 import { dockerMessage, runtimeError, statusCodeOf } from './docker-errors.ts';
 import { watchEvents } from './docker-events.ts';
 import { attachSession, execSession, execToEnd } from './docker-exec.ts';
 import { inspectionOf, stateOf } from './docker-inspection.ts';
 import { pullImage, restoreName } from './docker-pull.ts';
-import {
-  createBody,
-  imitatesPrivileged,
-  type LogRotation,
-  limitsConfig,
-  stopTimeout,
-} from './docker-request.ts';
+import { createBody, imitatesPrivileged, limitsConfig, stopTimeout } from './docker-request.ts';
 import { hostDevices } from './host-devices.ts';
 import { ImageAccountsReader } from './image-accounts.ts';
-import { dockerLogs } from './log-reader.ts';
 import { processUser } from './oci-config.ts';
 import { openFilesLimit } from './open-files.ts';
-import { hasNamedPage } from './pull-failure.ts';
 import { recursiveReadOnlyRuntimes } from './recursive-read-only.ts';
-import { busyboxTar } from './sandbox-image.ts';
 
-export type DockerRuntimeOptions = {
-  /** Docker's socket. Default /var/run/docker.sock. */
-  readonly socketPath?: string;
-  /** Longest wait for the first answer of a registry. Default 60 s. */
-  readonly registryAnswerMs?: number;
-  /** Default as a kubelet's: 5 files of 10 MiB for each container. */
-  readonly logRotation?: LogRotation;
-  readonly clock?: Clock;
-  readonly random?: Random;
-};
+/** The default socket is /var/run/docker.sock. */
+export type DockerRuntimeOptions = Partial<RuntimeOptions>;
 
 /**
  * Docker times out by itself after about 15 s without a connection. Its first progress line needs
  * three or more requests, each of which may take seconds on a slow link.
  */
 const REGISTRY_ANSWER_MS = 60_000;
-const LOG_ROTATION: LogRotation = { fileMib: 10, files: 5 };
 /** A pull without progress for this long is aborted. */
 const PULL_STALL_MS = 120_000;
 /** Backoff for reconnecting the event stream. */
 const EVENTS_RETRY = { initialMs: 200, maxMs: 5_000 };
 /** Connections that are kept open between exec probes. */
 const PROBE_CONNECTIONS_MAX = 4;
+/** For the removal of a sandbox that did not start. */
+const DISCARD_MS = 30_000;
 /** Exists while SELinux is enforcing or permissive. */
 const SELINUX_MODE = '/sys/fs/selinux/enforce';
 
 /** A runtime that speaks to the Docker daemon at a socket. */
-export function createDockerRuntime(options: DockerRuntimeOptions = {}): ContainerRuntime {
+export function createDockerRuntime(options: DockerRuntimeOptions = {}): DockerRuntime {
   return new DockerRuntime(options);
 }
 
@@ -100,7 +90,8 @@ class TerseAgent extends http.Agent {
   }
 }
 
-class DockerRuntime implements ContainerRuntime {
+export class DockerRuntime implements ContainerRuntime {
+  readonly name = 'docker';
   readonly #docker: Docker;
   readonly #probeDocker: Docker;
   readonly #containerd = new ContainerdStore();
@@ -211,7 +202,24 @@ class DockerRuntime implements ContainerRuntime {
     }
   }
 
-  async create(request: ContainerRequest, signal: AbortSignal): Promise<string> {
+  async runSandbox(request: SandboxRequest, signal: AbortSignal): Promise<string> {
+    const id = await this.createContainer(pauseContainerOf(request), signal);
+    try {
+      await this.start(id, signal);
+      return id;
+    } catch (error) {
+      // If the removal fails too, the next relist finds the container and removes it.
+      await this.remove(id, AbortSignal.timeout(DISCARD_MS)).catch(() => {});
+      throw error;
+    }
+  }
+
+  create(request: ContainerRequest, signal: AbortSignal): Promise<string> {
+    return this.createContainer(podContainerOf(request), signal);
+  }
+
+  /** Creates any container. One of the same name is removed first. */
+  async createContainer(request: ContainerSpec, signal: AbortSignal): Promise<string> {
     const cgroupVersion = await this.#cgroups.version();
     const sandbox = request.sandboxId ? await this.#inspect(request.sandboxId, signal) : undefined;
     const openFiles = sandbox && (await openFilesLimit(sandbox));

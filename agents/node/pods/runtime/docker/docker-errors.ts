@@ -3,7 +3,7 @@
  * pull-failure.ts match on it.
  */
 
-import { messageOf, SkeinError } from '../../../../src/lib/errors.ts';
+import { messageOf, SkeinError } from '../../../../../src/lib/errors.ts';
 
 /** The parts of dockerode's errors that we use. */
 type DockerFailure = {

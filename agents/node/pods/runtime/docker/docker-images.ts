@@ -2,11 +2,11 @@
 
 import { Readable } from 'node:stream';
 import type Docker from 'dockerode';
-import { abortError } from '../../../../src/lib/async.ts';
-import { systemClock } from '../../../../src/lib/clock.ts';
-import { dockerAt } from '../../../../src/lib/docker-client.ts';
-import { SkeinError } from '../../../../src/lib/errors.ts';
-import type { ImageContent, ImageStore, StoredImage } from '../images/store.ts';
+import { abortError } from '../../../../../src/lib/async.ts';
+import { systemClock } from '../../../../../src/lib/clock.ts';
+import { dockerAt } from '../../../../../src/lib/docker-client.ts';
+import { SkeinError } from '../../../../../src/lib/errors.ts';
+import type { ExportedFiles, ImageContent, ImageStore, StoredImage } from '../../images/store.ts';
 import {
   ContainerdStore,
   type DockerInfo,
@@ -20,10 +20,11 @@ import {
   type StreamLine,
   statusCodeOf,
 } from './docker-errors.ts';
+import { createDockerRuntime, type DockerRuntime } from './docker-runtime.ts';
 
 /** The images of the Docker daemon at a socket. Default /var/run/docker.sock. */
 export function createDockerImages(socketPath = '/var/run/docker.sock'): ImageStore {
-  return new DockerImages(dockerAt(socketPath));
+  return new DockerImages(socketPath);
 }
 
 /** One line of the response to a load. */
@@ -42,16 +43,30 @@ const INFO_CACHE_MS = 10_000;
 /** Longer responses are truncated. */
 const ANSWER_CHARS_MAX = 4 * 1024 * 1024;
 
+/** Docker adds these to every container, in place of the image's own. */
+const ADDED_FILES = [
+  '.dockerenv',
+  'dev',
+  'proc',
+  'sys',
+  'etc/hostname',
+  'etc/hosts',
+  'etc/mtab',
+  'etc/resolv.conf',
+];
+
 /** The two empty blocks that end a tar archive. */
 const TAR_END = Buffer.alloc(1024);
 
 class DockerImages implements ImageStore {
   readonly #docker: Docker;
+  readonly #runtime: DockerRuntime;
   readonly #containerd = new ContainerdStore();
   #cached: { readonly info: DockerInfo; readonly untilMs: number } | undefined;
 
-  constructor(docker: Docker) {
-    this.#docker = docker;
+  constructor(socketPath: string) {
+    this.#docker = dockerAt(socketPath);
+    this.#runtime = createDockerRuntime({ socketPath });
   }
 
   async list(signal: AbortSignal): Promise<readonly StoredImage[]> {
@@ -117,11 +132,23 @@ class DockerImages implements ImageStore {
     return wholeArchive(stream, signal);
   }
 
-  async exportContainer(id: string, signal: AbortSignal): Promise<AsyncIterable<Uint8Array>> {
+  /** Exports a container that never starts, in which Docker has applied the layers. */
+  async exportFiles(
+    image: string,
+    labels: Readonly<Record<string, string>>,
+    signal: AbortSignal,
+  ): Promise<ExportedFiles> {
+    const namespaces = { network: 'private', ipc: 'private', pid: 'private' } as const;
+    const spec = { name: exportName(image), image, labels, command: ['none'], workingDir: '/' };
+    const id = await this.#runtime.createContainer({ ...spec, ...namespaces }, signal);
     const stream = await call('exporting the files of an image', signal, () =>
       this.#stream({ path: `/containers/${id}/export`, method: 'GET', abortSignal: signal }),
     );
-    return wholeArchive(stream, signal);
+    return { archive: wholeArchive(stream, signal), excluded: ADDED_FILES };
+  }
+
+  endExport(image: string, signal: AbortSignal): Promise<void> {
+    return this.#runtime.remove(exportName(image), signal);
   }
 
   async load(archive: AsyncIterable<Uint8Array>, signal: AbortSignal): Promise<readonly string[]> {
@@ -261,6 +288,8 @@ class DockerImages implements ImageStore {
     });
   }
 }
+
+const exportName = (image: string): string => `skein_export_${image.replace(/\W/g, '-')}`;
 
 /** Docker shows an image without a name as `<none>:<none>`. */
 function named(names: readonly string[] | null | undefined): readonly string[] {

@@ -6,8 +6,8 @@
 import { watch } from 'node:fs';
 import { dirname } from 'node:path';
 import type Docker from 'dockerode';
-import type { LogOptions } from '../../../../src/contracts/container-streams.ts';
-import { confirmExit } from './confirm-exit.ts';
+import type { LogOptions } from '../../../../../src/contracts/container-streams.ts';
+import { confirmExit } from '../docker/confirm-exit.ts';
 import { EntryText } from './log-entries.ts';
 import {
   closeLogFiles,

@@ -8,7 +8,7 @@ import { type FileHandle, mkdtemp, open, rm, stat } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createGunzip } from 'node:zlib';
-import { ifMissing } from '../../../../src/lib/missing-files.ts';
+import { ifMissing } from '../../../../../src/lib/missing-files.ts';
 import { endsLine } from './log-entries.ts';
 
 export type LogFile = {

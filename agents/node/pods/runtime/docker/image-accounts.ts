@@ -4,11 +4,14 @@ import { dirname, resolve } from 'node:path';
 import { pipeline } from 'node:stream/promises';
 import type Docker from 'dockerode';
 import { extract } from 'tar-stream';
-import { KeyedMutex } from '../../../../src/lib/keyed-mutex.ts';
-import type { ContainerRuntime, ImageAccounts } from '../ports.ts';
+import { KeyedMutex } from '../../../../../src/lib/keyed-mutex.ts';
+import type { ContainerRuntime, ImageAccounts } from '../../ports.ts';
+import type { ContainerSpec } from './container-spec.ts';
 import { statusCodeOf } from './docker-errors.ts';
 
-type Containers = Pick<ContainerRuntime, 'create' | 'remove'>;
+type Containers = Pick<ContainerRuntime, 'remove'> & {
+  createContainer(spec: ContainerSpec, signal: AbortSignal): Promise<string>;
+};
 
 const FILE_BYTES_MAX = 256 * 1024;
 const LINKS_MAX = 8;
@@ -54,7 +57,7 @@ export class ImageAccountsReader {
     const namespaces = { network: 'private', ipc: 'private', pid: 'private' } as const;
     const request = { name, image, labels, ...namespaces, command: ['none'], workingDir: '/' };
     try {
-      const id = await this.#containers.create(request, signal);
+      const id = await this.#containers.createContainer(request, signal);
       const passwd = await this.#textOf(id, '/etc/passwd', signal);
       return { passwd, group: await this.#textOf(id, '/etc/group', signal) };
     } finally {

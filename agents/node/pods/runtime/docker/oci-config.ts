@@ -1,9 +1,8 @@
 /** The OCI configuration that Docker has written for a running container. Its API omits that. */
 
 import { readFile } from 'node:fs/promises';
-import type { LinuxContainerUser } from '../../../common/kinds.ts';
-
-type OciUser = { readonly uid: number; readonly gid: number; readonly additionalGids?: number[] };
+import type { LinuxContainerUser } from '../../../../common/kinds.ts';
+import { type OciUser, statusUserOf } from '../oci-user.ts';
 
 /** The fields of config.json that Skein uses. */
 type OciConfig = {
@@ -35,10 +34,5 @@ export async function processUser(
   pid: number,
 ): Promise<LinuxContainerUser | undefined> {
   const config = await readOciConfig(id, pid);
-  if (config === undefined) return undefined;
-  const { uid, gid, additionalGids = [] } = config.process.user;
-  // In containerd's order: the primary group, then the others ascending.
-  const rank = (group: number) => (group === gid ? -1 : group);
-  const groups = [...new Set(additionalGids)].sort((one, other) => rank(one) - rank(other));
-  return { uid, gid, ...(groups.length > 0 && { supplementalGroups: groups }) };
+  return config && statusUserOf(config.process.user);
 }

@@ -1,8 +1,8 @@
 /** Translates Docker's description of a container. Pure. */
 
 import type Docker from 'dockerode';
-import { type Clock, fromMachineMs } from '../../../../src/lib/clock.ts';
-import type { ContainerInspection, RuntimeContainerState } from '../ports.ts';
+import { type Clock, fromMachineMs } from '../../../../../src/lib/clock.ts';
+import type { ContainerInspection, RuntimeContainerState } from '../../ports.ts';
 import type { BindOptions } from './docker-request.ts';
 
 /** Maps Docker's seven states to the three of `RuntimeContainerState`. */

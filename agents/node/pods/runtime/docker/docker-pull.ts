@@ -1,9 +1,9 @@
 /** Pulls an image, and distinguishes a registry's refusal from an unreachable registry. */
 
 import type Docker from 'dockerode';
-import type { Clock, Timer } from '../../../../src/lib/clock.ts';
-import { taggedName } from '../images/names.ts';
-import type { PullOutcome, PullProgress, RegistryAuth } from '../ports.ts';
+import type { Clock, Timer } from '../../../../../src/lib/clock.ts';
+import { taggedName } from '../../images/names.ts';
+import type { PullOutcome, PullProgress, RegistryAuth } from '../../ports.ts';
 import { dockerMessage, errorOfLine, type StreamLine } from './docker-errors.ts';
 import { dockerProxyFor, explainPull } from './explain-pull.ts';
 

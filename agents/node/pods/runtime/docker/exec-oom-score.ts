@@ -6,9 +6,9 @@
 
 import { readFile } from 'node:fs/promises';
 import type Docker from 'dockerode';
-import { readProcessStat } from '../../../../src/lib/linux/process-stat.ts';
-import { Hierarchies } from '../cgroups/hierarchies.ts';
-import { cgroupPaths } from '../usage/parse.ts';
+import { readProcessStat } from '../../../../../src/lib/linux/process-stat.ts';
+import { Hierarchies } from '../../cgroups/hierarchies.ts';
+import { cgroupPaths } from '../../usage/parse.ts';
 
 /** A process may fork while its score is written, so the cgroup is searched again. */
 const ROUNDS_MAX = 4;

@@ -8,13 +8,13 @@ import type {
   ExecOptions,
   ExecOutput,
   ExecSession,
-} from '../../../../src/contracts/container-streams.ts';
-import { sleep } from '../../../../src/lib/async.ts';
-import { backoffMs } from '../../../../src/lib/backoff.ts';
-import { systemClock } from '../../../../src/lib/clock.ts';
-import { messageOf } from '../../../../src/lib/errors.ts';
-import { readProcessStat } from '../../../../src/lib/linux/process-stat.ts';
-import type { ExecResult, ExecSyncOptions } from '../ports.ts';
+} from '../../../../../src/contracts/container-streams.ts';
+import { sleep } from '../../../../../src/lib/async.ts';
+import { backoffMs } from '../../../../../src/lib/backoff.ts';
+import { systemClock } from '../../../../../src/lib/clock.ts';
+import { messageOf } from '../../../../../src/lib/errors.ts';
+import { readProcessStat } from '../../../../../src/lib/linux/process-stat.ts';
+import type { ExecResult, ExecSyncOptions } from '../../ports.ts';
 import { confirmExit } from './confirm-exit.ts';
 import { correctOomScores } from './exec-oom-score.ts';
 import { DETACH_KEYS, openTerminalInput, type ShimProcess } from './terminal-input.ts';

@@ -1,20 +1,24 @@
 /** Asks Docker for the facts that the message of a failed pull lacks. */
 
 import type Docker from 'dockerode';
-import { withDeadline } from '../../../../src/lib/async.ts';
-import type { Clock } from '../../../../src/lib/clock.ts';
-import { directMatcherOf, entriesOf } from '../../../../src/lib/outbound/no-proxy.ts';
-import { hostPortOf, parseProxy, proxyName } from '../../../../src/lib/outbound/proxy-settings.ts';
-import { parseImageName } from '../../../../src/resources/core/pod/image-name.ts';
-import type { PullOutcome, RegistryAuth } from '../ports.ts';
-import { dockerInfo } from './containerd-store.ts';
-import { dockerMessage, statusCodeOf } from './docker-errors.ts';
+import { withDeadline } from '../../../../../src/lib/async.ts';
+import type { Clock } from '../../../../../src/lib/clock.ts';
+import { directMatcherOf, entriesOf } from '../../../../../src/lib/outbound/no-proxy.ts';
+import {
+  hostPortOf,
+  parseProxy,
+  proxyName,
+} from '../../../../../src/lib/outbound/proxy-settings.ts';
+import { parseImageName } from '../../../../../src/resources/core/pod/image-name.ts';
+import type { PullOutcome, RegistryAuth } from '../../ports.ts';
 import {
   type FailedPull,
   isIncomplete,
   isServerError,
   outcomeOfFailedPull,
-} from './pull-failure.ts';
+} from '../pull-failure.ts';
+import { dockerInfo } from './containerd-store.ts';
+import { dockerMessage, statusCodeOf } from './docker-errors.ts';
 
 type Failure = Omit<FailedPull, 'proxy'> & {
   readonly name: string;
@@ -89,7 +93,7 @@ async function withLoginChecked(
 
 function askForReason({ name, auth }: Failure, bounds: Bounds): Promise<string | undefined> {
   return attempt(bounds, REASON_MS, async (signal) => {
-    const { refusalReasonOf } = await import('../images/registries/refusal-reason.ts');
+    const { refusalReasonOf } = await import('../../images/registries/refusal-reason.ts');
     return refusalReasonOf(name, auth, signal);
   });
 }

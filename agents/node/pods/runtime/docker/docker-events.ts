@@ -1,7 +1,7 @@
 /** Docker's event stream, as events of containers that carry a label. */
 
 import type Docker from 'dockerode';
-import type { ContainerEvent } from '../ports.ts';
+import type { ContainerEvent } from '../../ports.ts';
 
 const KINDS: Readonly<Record<string, ContainerEvent['kind']>> = {
   start: 'started',

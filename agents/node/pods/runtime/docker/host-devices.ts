@@ -2,7 +2,7 @@
 
 import { readdir } from 'node:fs/promises';
 import { join } from 'node:path';
-import { ifMissing } from '../../../../src/lib/missing-files.ts';
+import { ifMissing } from '../../../../../src/lib/missing-files.ts';
 
 /** A container has its own of these, or they belong to the program that runs the node. */
 const NOT_SHARED = new Set([

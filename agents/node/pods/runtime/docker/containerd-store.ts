@@ -7,10 +7,10 @@ import { existsSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import type Docker from 'dockerode';
-import { ARCHITECTURE } from '../../../../src/lib/architecture.ts';
-import { SkeinError } from '../../../../src/lib/errors.ts';
-import { runCommand } from '../../../../src/lib/linux/command.ts';
-import { layersOf } from '../images/archive.ts';
+import { ARCHITECTURE } from '../../../../../src/lib/architecture.ts';
+import { SkeinError } from '../../../../../src/lib/errors.ts';
+import { runCommand } from '../../../../../src/lib/linux/command.ts';
+import { layersOf } from '../../images/archive.ts';
 
 /** The fields of GET /info that Skein uses. */
 export type DockerInfo = {

@@ -1,9 +1,9 @@
 /** Tells a container's exit from the loss of Docker: both end its streams in the same way. */
 
 import type Docker from 'dockerode';
-import { sleep } from '../../../../src/lib/async.ts';
-import { systemClock } from '../../../../src/lib/clock.ts';
-import { messageOf, SkeinError } from '../../../../src/lib/errors.ts';
+import { sleep } from '../../../../../src/lib/async.ts';
+import { systemClock } from '../../../../../src/lib/clock.ts';
+import { messageOf, SkeinError } from '../../../../../src/lib/errors.ts';
 
 /** Docker may report a container as running for a moment after its streams ended. */
 const POLLS_MAX = 20;

@@ -2,8 +2,8 @@
 
 import { randomUUID } from 'node:crypto';
 import type Docker from 'dockerode';
-import { dockerAt } from '../../../../src/lib/docker-client.ts';
-import { SANDBOX_IMAGE } from '../common/settings.ts';
+import { dockerAt } from '../../../../../src/lib/docker-client.ts';
+import { SANDBOX_IMAGE } from '../../common/settings.ts';
 import { dockerMessage, statusCodeOf } from './docker-errors.ts';
 import { execToEnd } from './docker-exec.ts';
 import { createDockerRuntime } from './docker-runtime.ts';

@@ -4,24 +4,11 @@
  */
 
 import type Docker from 'dockerode';
-import { INT32_MAX } from '../../../../src/resources/common/values-validation.ts';
-import { CPU_PERIOD_US } from '../common/resources.ts';
-import type {
-  ContainerLimits,
-  ContainerRequest,
-  NamespaceMode,
-  RuntimeDevice,
-  RuntimeMount,
-  RuntimeSecurity,
-} from '../ports.ts';
-
-/** How a container's log is rotated. */
-export type LogRotation = {
-  /** The size at which a file is rotated. */
-  readonly fileMib: number;
-  /** Files kept, including the current one. */
-  readonly files: number;
-};
+import { INT32_MAX } from '../../../../../src/resources/common/values-validation.ts';
+import { CPU_PERIOD_US } from '../../common/resources.ts';
+import type { ContainerLimits, RuntimeDevice, RuntimeMount, RuntimeSecurity } from '../../ports.ts';
+import type { LogRotation } from '../options.ts';
+import type { ContainerSpec, NamespaceMode } from './container-spec.ts';
 
 /** What a container's configuration depends on besides its request. */
 export type CreateSettings = {
@@ -62,7 +49,7 @@ const STOP_TIMEOUT_SECONDS_MIN = 10;
 
 /** Body of POST /containers/create; names are given as a query by the caller. */
 export function createBody(
-  request: ContainerRequest,
+  request: ContainerSpec,
   settings: CreateSettings,
 ): Docker.ContainerCreateOptions & { readonly HostConfig: HostConfig } {
   const { command, args, env, workingDir, hostname, security, stopSeconds = 0 } = request;
@@ -93,7 +80,7 @@ export function stopTimeout(seconds: number): number {
   return Math.min(Math.ceil(seconds), INT32_MAX);
 }
 
-function hostConfig(request: ContainerRequest, settings: CreateSettings): HostConfig {
+function hostConfig(request: ContainerSpec, settings: CreateSettings): HostConfig {
   const { fileMib, files } = settings.logRotation;
   const { resources = {}, security = {}, sysctls, sandboxId } = request;
   const { parentGroup, oomScoreAdj } = resources;
@@ -163,7 +150,7 @@ function privilegedParts(security: RuntimeSecurity): Docker.HostConfig {
 }
 
 function devicesOf(
-  { devices = [] }: ContainerRequest,
+  { devices = [] }: ContainerSpec,
   { hostDevices = [] }: CreateSettings,
 ): RuntimeDevice[] {
   const ofHost = hostDevices
@@ -197,7 +184,7 @@ function namespaceMode(mode: NamespaceMode, sandboxId: string | undefined, priv:
   return mode === 'host' ? 'host' : priv;
 }
 
-function pidMode({ pid, sandboxId }: ContainerRequest): string {
+function pidMode({ pid, sandboxId }: ContainerSpec): string {
   if (typeof pid === 'object') return `container:${pid.containerId}`;
   return namespaceMode(pid, sandboxId, '');
 }

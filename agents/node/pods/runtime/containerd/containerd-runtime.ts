@@ -1,0 +1,271 @@
+/** The container runtime port on containerd's CRI services. */
+
+import { mkdir, readFile } from 'node:fs/promises';
+import { dirname, join } from 'node:path';
+import type {
+  ExecOptions,
+  ExecSession,
+  LogOptions,
+} from '../../../../../src/contracts/container-streams.ts';
+import { type Clock, systemClock } from '../../../../../src/lib/clock.ts';
+import { SkeinError } from '../../../../../src/lib/errors.ts';
+import { exists } from '../../../../../src/lib/missing-files.ts';
+import { entropyRandom } from '../../../../../src/lib/random.ts';
+import type { LinuxContainerUser } from '../../../../common/kinds.ts';
+import type { CniNetwork } from '../../../common/pod-attachment.ts';
+import type {
+  ContainerEvent,
+  ContainerInspection,
+  ContainerLimits,
+  ContainerRequest,
+  ContainerRuntime,
+  ContainerSummary,
+  ExecResult,
+  ExecSyncOptions,
+  RuntimeInfo,
+  SandboxRequest,
+  SeLinuxLabels,
+} from '../../ports.ts';
+import { withheldCapabilities } from '../capabilities.ts';
+import { statusUserOf } from '../oci-user.ts';
+import { LOG_ROTATION, type RuntimeOptions } from '../options.ts';
+import { Cri, call } from './cri.ts';
+import {
+  containerConfig,
+  containerLogFile,
+  podLogDirectory,
+  podSandboxConfig,
+  resourcesOf,
+} from './cri-config.ts';
+import { CriContainers } from './cri-containers.ts';
+import { CriEvents, splitLabel } from './cri-events.ts';
+import { CriImages } from './cri-images.ts';
+import { CriLogs } from './cri-logs.ts';
+import { CriNetwork } from './cri-network.ts';
+import {
+  containerInspection,
+  containerSummary,
+  sandboxInspection,
+  sandboxSummary,
+  upperDirectoryIn,
+} from './cri-status.ts';
+import { attachSession, execSession, execToEnd } from './cri-streams.ts';
+import { readDaemon, readInfo, supportedVersion } from './daemon.ts';
+
+/** Exists while SELinux is enforcing or permissive. */
+const SELINUX_MODE = '/sys/fs/selinux/enforce';
+
+export class ContainerdRuntime implements ContainerRuntime {
+  readonly name = 'containerd';
+  readonly cri: Cri;
+  readonly #clock: Clock;
+  readonly #logRoot: string;
+  readonly #logs: CriLogs;
+  readonly #containers: CriContainers;
+  readonly #events: CriEvents;
+  readonly #network: CriNetwork;
+  readonly #images: CriImages;
+
+  constructor(options: RuntimeOptions) {
+    const { socketPath, clock = systemClock, random = entropyRandom() } = options;
+    const { logRoot = '/var/log', logRotation = LOG_ROTATION } = options;
+    const cri = new Cri(socketPath);
+    this.cri = cri;
+    this.#clock = clock;
+    this.#logRoot = logRoot;
+    this.#events = new CriEvents({ cri, clock, random });
+    this.#logs = new CriLogs({ cri, clock, events: this.#events }, logRotation);
+    this.#containers = new CriContainers({ cri, clock, logs: this.#logs });
+    this.#network = new CriNetwork(cri, clock);
+    this.#images = new CriImages(cri, options);
+  }
+
+  info(signal: AbortSignal): Promise<RuntimeInfo> {
+    return readInfo(this.cri, signal);
+  }
+
+  async ensureSandboxImage(image: string, signal: AbortSignal): Promise<void> {
+    await supportedVersion(this.cri, signal);
+    await this.#images.ensureSandboxImage(image, signal);
+  }
+
+  useNetwork(network: CniNetwork, signal: AbortSignal): Promise<void> {
+    return this.#network.use(network, signal);
+  }
+
+  async runSandbox(request: SandboxRequest, signal: AbortSignal): Promise<string> {
+    const run = async (attempt: number) => {
+      const config = podSandboxConfig({ ...request, attempt }, this.#logRoot);
+      const { podSandboxId } = await call('starting the sandbox', signal, (options) =>
+        this.cri.runtime.runPodSandbox({ config, runtimeHandler: request.handler ?? '' }, options),
+      );
+      return podSandboxId;
+    };
+    try {
+      return await run(request.attempt);
+    } catch (error) {
+      this.#network.doubt();
+      // An earlier call whose answer was lost may have left a sandbox of this attempt.
+      const attempt = await this.#containers.freeAttempt(request, signal).catch(() => undefined);
+      if (attempt === undefined) throw error;
+      return run(attempt);
+    }
+  }
+
+  async list(label: string, signal: AbortSignal): Promise<readonly ContainerSummary[]> {
+    const filter = { labelSelector: Object.fromEntries([splitLabel(label)]) };
+    const [{ containers }, { items }] = await call('listing containers', signal, (options) =>
+      Promise.all([
+        this.cri.runtime.listContainers({ filter }, options),
+        this.cri.runtime.listPodSandbox({ filter }, options),
+      ]),
+    );
+    return [...containers.map(containerSummary), ...items.map(sandboxSummary)];
+  }
+
+  watch(
+    label: string,
+    listener: { onConnected(): void; onEvent(event: ContainerEvent): void },
+    signal: AbortSignal,
+  ): Promise<void> {
+    return this.#events.watch(label, listener, signal);
+  }
+
+  async create(request: ContainerRequest, signal: AbortSignal): Promise<string> {
+    const { sandboxId: podSandboxId, sandbox, name } = request;
+    if (request.security?.hasStrictGroups) await this.#requireGroupsPolicy(signal);
+    const sandboxConfig = podSandboxConfig(sandbox, this.#logRoot);
+    const message = { podSandboxId, sandboxConfig, config: containerConfig(request) };
+    const logPath = join(podLogDirectory(this.#logRoot, sandbox), containerLogFile(request));
+    const create = () =>
+      call(`creating the container ${name}`, signal, async (options) => {
+        const { containerId } = await this.cri.runtime.createContainer(message, options);
+        await mkdir(dirname(logPath), { recursive: true, mode: 0o755 });
+        return containerId;
+      });
+    try {
+      return await create();
+    } catch (error) {
+      // An earlier call whose answer was lost may have left a container of this attempt.
+      if (!(await this.#containers.removeTwin(request, signal).catch(() => false))) throw error;
+      return create();
+    }
+  }
+
+  async start(id: string, signal: AbortSignal): Promise<void> {
+    try {
+      await call('starting the container', signal, (options) =>
+        this.cri.runtime.startContainer({ containerId: id }, options),
+      );
+    } catch (error) {
+      const found = await this.#containers.container(id, signal).catch(() => undefined);
+      if (!found || containerSummary(found.status).state !== 'running') throw error;
+    }
+  }
+
+  async inspect(id: string, signal: AbortSignal): Promise<ContainerInspection | undefined> {
+    const found = await this.#containers.find(id, signal);
+    if (found?.kind === 'sandbox') {
+      const inspection = sandboxInspection(found.status, found.info, this.#clock);
+      const cniResult = inspection.pid > 0 ? await this.#network.resultOf(id) : undefined;
+      return { ...inspection, ...(cniResult && { cniResult }) };
+    }
+    if (found === undefined) return undefined;
+    const { status, info } = found;
+    const mounts = info.pid
+      ? await readFile(`/proc/${info.pid}/mountinfo`, 'utf8').catch(() => '')
+      : '';
+    return containerInspection(status, info, {
+      clock: this.#clock,
+      layerPath: upperDirectoryIn(mounts),
+    });
+  }
+
+  async seLinuxLabels(id: string, signal: AbortSignal): Promise<SeLinuxLabels | undefined> {
+    if (!(await exists(SELINUX_MODE))) return undefined;
+    const found = await this.#containers.find(id, signal);
+    const spec = found?.info.runtimeSpec;
+    return (
+      found && { process: spec?.process?.selinuxLabel ?? '', mount: spec?.linux?.mountLabel ?? '' }
+    );
+  }
+
+  async withheldCapabilities(sandboxId: string, signal: AbortSignal): Promise<readonly string[]> {
+    const pid = (await this.#containers.sandbox(sandboxId, signal))?.info.pid;
+    return pid ? withheldCapabilities(pid) : [];
+  }
+
+  async processUser(id: string, signal: AbortSignal): Promise<LinuxContainerUser | undefined> {
+    const info = (await this.#containers.container(id, signal))?.info;
+    const user = info?.pid ? info.runtimeSpec?.process?.user : undefined;
+    return user && statusUserOf(user);
+  }
+
+  async resize(id: string, limits: ContainerLimits, signal: AbortSignal): Promise<void> {
+    // containerd stores the score of the request too, although it changes that of no process.
+    const before = await this.#containers.container(id, signal);
+    const oomScoreAdj = Number(before?.status.resources?.linux?.oomScoreAdj ?? 0);
+    const linux = resourcesOf({ ...limits, oomScoreAdj });
+    await call('resizing the container', signal, (options) =>
+      this.cri.runtime.updateContainerResources({ containerId: id, linux }, options),
+    );
+  }
+
+  stop(id: string, graceSeconds: number, signal: AbortSignal): Promise<void> {
+    return this.#containers.stop(id, graceSeconds, signal);
+  }
+
+  kill(id: string, signal: AbortSignal): Promise<void> {
+    return this.#containers.kill(id, signal);
+  }
+
+  /** CRI cannot pause a container, and never reports one as paused. */
+  async unpause(): Promise<void> {}
+
+  remove(id: string, signal: AbortSignal): Promise<void> {
+    return this.#containers.remove(id, signal);
+  }
+
+  readonly image: ContainerRuntime['image'] = (...args) => this.#images.image(...args);
+  readonly images: ContainerRuntime['images'] = (...args) => this.#images.images(...args);
+  readonly pull: ContainerRuntime['pull'] = (...args) => this.#images.pull(...args);
+
+  execSync(
+    id: string,
+    command: readonly string[],
+    options: ExecSyncOptions,
+    signal: AbortSignal,
+  ): Promise<ExecResult> {
+    return execToEnd(this.cri, { id, command, ...options }, signal);
+  }
+
+  exec(id: string, options: ExecOptions, signal: AbortSignal): Promise<ExecSession> {
+    return execSession(this.cri, id, options, signal);
+  }
+
+  attach(
+    id: string,
+    options: Omit<ExecOptions, 'command'>,
+    signal: AbortSignal,
+  ): Promise<ExecSession> {
+    return attachSession(this.cri, id, options, signal);
+  }
+
+  logs(
+    id: string,
+    options: Omit<LogOptions, 'previous'>,
+    signal: AbortSignal,
+  ): Promise<AsyncIterable<Uint8Array>> {
+    return this.#logs.read(id, options, signal);
+  }
+
+  /** containerd 1.7 would ignore the policy, and add the groups of the image. */
+  async #requireGroupsPolicy(signal: AbortSignal): Promise<void> {
+    const { version, status } = await readDaemon(this.cri, signal);
+    if (status.features?.supplementalGroupsPolicy) return;
+    throw new SkeinError(
+      'config-invalid',
+      `containerd ${version} cannot apply supplementalGroupsPolicy: Strict; install containerd 2.0 or newer on this node`,
+    );
+  }
+}

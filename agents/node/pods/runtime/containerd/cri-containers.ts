@@ -1,0 +1,209 @@
+/**
+ * Finds, stops and removes containers and sandboxes by their ids. CRI removes a sandbox only
+ * together with its containers, but the pod agent keeps exited containers for their logs. So a
+ * sandbox is only stopped while it has containers, and is removed with the last of them.
+ */
+
+import { readFile } from 'node:fs/promises';
+import { constants } from 'node:os';
+import { sleep } from '../../../../../src/lib/async.ts';
+import type { Clock } from '../../../../../src/lib/clock.ts';
+import { INT32_MAX } from '../../../../../src/resources/common/values-validation.ts';
+import {
+  ContainerState,
+  type ContainerStatus,
+  PodSandboxState,
+  type PodSandboxStatus,
+} from '../../plugins/generated/cri.generated.ts';
+import type { ContainerRequest, SandboxRequest } from '../../ports.ts';
+import { type Cri, call, callUnlessAbsent } from './cri.ts';
+import { STOP_SIGNAL } from './cri-config.ts';
+import type { CriLogs } from './cri-logs.ts';
+import { type VerboseInfo, verboseInfoOf } from './cri-status.ts';
+
+type Found<Kind, Status> = {
+  readonly kind: Kind;
+  readonly status: Status;
+  readonly info: VerboseInfo;
+};
+type FoundContainer = Found<'container', ContainerStatus>;
+type FoundSandbox = Found<'sandbox', PodSandboxStatus>;
+
+type Deps = { readonly cri: Cri; readonly clock: Clock; readonly logs: Pick<CriLogs, 'remove'> };
+
+const EXIT_POLL_MS = 100;
+const EXIT_RECORD_MS = 5_000;
+/** The real-time signals as programs that use glibc number them. */
+const REAL_TIME = { MIN: 34, MAX: 64 } as const;
+
+export class CriContainers {
+  readonly #deps: Deps;
+  readonly #cri: Cri['runtime'];
+
+  constructor(deps: Deps) {
+    this.#deps = deps;
+    this.#cri = deps.cri.runtime;
+  }
+
+  async container(id: string, signal: AbortSignal): Promise<FoundContainer | undefined> {
+    const { status, info } =
+      (await callUnlessAbsent('inspecting the container', signal, (options) =>
+        this.#cri.containerStatus({ containerId: id, verbose: true }, options),
+      )) ?? {};
+    return status && info && { kind: 'container', status, info: verboseInfoOf(info) };
+  }
+
+  async sandbox(id: string, signal: AbortSignal): Promise<FoundSandbox | undefined> {
+    const { status, info } =
+      (await callUnlessAbsent('inspecting the sandbox', signal, (options) =>
+        this.#cri.podSandboxStatus({ podSandboxId: id, verbose: true }, options),
+      )) ?? {};
+    return status && info && { kind: 'sandbox', status, info: verboseInfoOf(info) };
+  }
+
+  async find(id: string, signal: AbortSignal): Promise<FoundContainer | FoundSandbox | undefined> {
+    return (await this.container(id, signal)) ?? this.sandbox(id, signal);
+  }
+
+  /** See `ContainerRuntime.stop`. */
+  async stop(id: string, graceSeconds: number, signal: AbortSignal): Promise<void> {
+    const found = await this.container(id, signal);
+    if (found === undefined) return;
+    const own = found.status.annotations[STOP_SIGNAL];
+    const sendsOwn = own !== undefined && graceSeconds > 0;
+    if (sendsOwn) await this.#signalAndWait(found, { name: own, graceSeconds }, signal);
+    await this.#stopWithin(id, sendsOwn ? 0 : graceSeconds, signal);
+  }
+
+  kill(id: string, signal: AbortSignal): Promise<void> {
+    return this.#stopWithin(id, 0, signal);
+  }
+
+  /** See `ContainerRuntime.remove`. */
+  async remove(id: string, signal: AbortSignal): Promise<void> {
+    const found = await this.container(id, signal);
+    if (found === undefined) return this.#removeSandbox(id, signal);
+    if (found.status.state === ContainerState.CONTAINER_RUNNING) await this.kill(id, signal);
+    await callUnlessAbsent('removing the container', signal, (options) =>
+      this.#cri.removeContainer({ containerId: id }, options),
+    );
+    await this.#deps.logs.remove(found.status.logPath);
+    const { sandboxID = '' } = found.info;
+    const state = sandboxID && (await this.sandbox(sandboxID, signal))?.status.state;
+    if (state === PodSandboxState.SANDBOX_NOTREADY) await this.#removeIfEmpty(sandboxID, signal);
+  }
+
+  /** Removes the container that has the pod, name and attempt of the request. False if there is none. */
+  async removeTwin(
+    { sandbox, name, attempt }: ContainerRequest,
+    signal: AbortSignal,
+  ): Promise<boolean> {
+    for (const { id } of await this.#sandboxesOf(sandbox.pod, signal)) {
+      const twin = (await this.#containersIn(id, signal)).find(
+        ({ metadata }) => metadata?.name === name && metadata.attempt === attempt,
+      );
+      if (twin === undefined) continue;
+      await this.remove(twin.id, signal);
+      return true;
+    }
+    return false;
+  }
+
+  /**
+   * Removes the sandbox that has the pod and attempt of the request, and returns an attempt that no
+   * sandbox has: the removed one stays while it has containers. Undefined if there was no such
+   * sandbox.
+   */
+  async freeAttempt(
+    { pod, attempt }: SandboxRequest,
+    signal: AbortSignal,
+  ): Promise<number | undefined> {
+    const sandboxes = await this.#sandboxesOf(pod, signal);
+    const twin = sandboxes.find(({ metadata }) => metadata?.attempt === attempt);
+    if (twin === undefined) return undefined;
+    await this.#removeSandbox(twin.id, signal);
+    if ((await this.sandbox(twin.id, signal)) === undefined) return attempt;
+    return 1 + Math.max(...sandboxes.map(({ metadata }) => metadata?.attempt ?? 0));
+  }
+
+  async #stopWithin(id: string, graceSeconds: number, signal: AbortSignal): Promise<void> {
+    // Capped, so that containerd's 64-bit nanoseconds do not overflow.
+    const timeout = BigInt(Math.min(Math.ceil(graceSeconds), INT32_MAX));
+    try {
+      await callUnlessAbsent('stopping the container', signal, (options) =>
+        this.#cri.stopContainer({ containerId: id, timeout }, options),
+      );
+    } catch (error) {
+      // containerd fails to signal a process that exits at the same moment, and records that exit
+      // only afterwards.
+      if (!(await this.#hasExited(id, EXIT_RECORD_MS, signal).catch(() => false))) throw error;
+    }
+  }
+
+  /** Waits up to `waitMs` for the container to exit or to be removed. */
+  async #hasExited(id: string, waitMs: number, signal: AbortSignal): Promise<boolean> {
+    const { clock } = this.#deps;
+    const untilMs = clock.monotonicMs() + waitMs;
+    for (;;) {
+      const answer = await callUnlessAbsent('inspecting the container', signal, (options) =>
+        this.#cri.containerStatus({ containerId: id }, options),
+      );
+      if (!answer || answer.status?.state === ContainerState.CONTAINER_EXITED) return true;
+      if (clock.monotonicMs() >= untilMs) return false;
+      await sleep(EXIT_POLL_MS, clock, signal);
+    }
+  }
+
+  async #removeSandbox(id: string, signal: AbortSignal): Promise<void> {
+    await callUnlessAbsent('stopping the sandbox', signal, (options) =>
+      this.#cri.stopPodSandbox({ podSandboxId: id }, options),
+    );
+    await this.#removeIfEmpty(id, signal);
+  }
+
+  async #removeIfEmpty(id: string, signal: AbortSignal): Promise<void> {
+    if ((await this.#containersIn(id, signal)).length > 0) return;
+    await callUnlessAbsent('removing the sandbox', signal, (options) =>
+      this.#cri.removePodSandbox({ podSandboxId: id }, options),
+    );
+  }
+
+  async #containersIn(podSandboxId: string, signal: AbortSignal) {
+    const { containers } = await call('listing containers', signal, (options) =>
+      this.#cri.listContainers({ filter: { podSandboxId } }, options),
+    );
+    return containers;
+  }
+
+  async #sandboxesOf({ uid }: SandboxRequest['pod'], signal: AbortSignal) {
+    const { items } = await call('listing sandboxes', signal, (options) =>
+      this.#cri.listPodSandbox({}, options),
+    );
+    return items.filter(({ metadata }) => metadata?.uid === uid);
+  }
+
+  /** Resolves when the container has exited, or the grace period has passed. */
+  async #signalAndWait(
+    { status: { id }, info: { pid } }: FoundContainer,
+    { name, graceSeconds }: { readonly name: string; readonly graceSeconds: number },
+    signal: AbortSignal,
+  ): Promise<void> {
+    // Check the cgroup first: the pid may have been reused.
+    const groups = pid ? await readFile(`/proc/${pid}/cgroup`, 'utf8').catch(() => '') : '';
+    if (!pid || !groups.includes(id)) return;
+    try {
+      process.kill(pid, signalNumber(name));
+    } catch {
+      // The process has ended meanwhile.
+    }
+    await this.#hasExited(id, graceSeconds * 1000, signal);
+  }
+}
+
+/** The number of a signal that a pod may name, such as SIGUSR1 or SIGRTMIN+3. Pure. */
+export function signalNumber(name: string): number {
+  const [, end, offset = 0] = /^SIGRT(MIN|MAX)([+-]\d+)?$/.exec(name) ?? [];
+  if (end) return REAL_TIME[end as keyof typeof REAL_TIME] + Number(offset);
+  const signals: Readonly<Record<string, number>> = constants.signals;
+  return signals[name === 'SIGCLD' ? 'SIGCHLD' : name] ?? constants.signals.SIGTERM;
+}

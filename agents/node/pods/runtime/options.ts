@@ -1,0 +1,27 @@
+/** The options of both runtimes. */
+
+import type { Clock } from '../../../../src/lib/clock.ts';
+import type { Random } from '../../../../src/lib/random.ts';
+
+/** How a container's log is rotated. */
+export type LogRotation = {
+  /** The size at which a file is rotated. */
+  readonly fileMib: number;
+  /** Files kept, including the current one. */
+  readonly files: number;
+};
+
+export type RuntimeOptions = {
+  readonly socketPath: string;
+  /** Longest wait for the first answer of a registry. Default 60 s. */
+  readonly registryAnswerMs?: number;
+  /** Default `LOG_ROTATION`. */
+  readonly logRotation?: LogRotation;
+  /** containerd writes the logs of containers below `pods` in this directory. Default /var/log. */
+  readonly logRoot?: string;
+  readonly clock?: Clock;
+  readonly random?: Random;
+};
+
+/** As a kubelet's: 5 files of 10 MiB for each container. */
+export const LOG_ROTATION: LogRotation = { fileMib: 10, files: 5 };
