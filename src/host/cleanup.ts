@@ -23,8 +23,7 @@ import { SANDBOX_IMAGE } from '../../agents/node/pods/common/settings.ts';
 import { removeLogLinks } from '../../agents/node/pods/containers/log-links.ts';
 import { ProcessWatchdogs } from '../../agents/node/pods/fencing/watchdog.ts';
 import type { ContainerRuntime } from '../../agents/node/pods/ports.ts';
-import { createDockerImages } from '../../agents/node/pods/runtime/docker/docker-images.ts';
-import { createDockerRuntime } from '../../agents/node/pods/runtime/docker/docker-runtime.ts';
+import { openRuntime } from '../../agents/node/pods/runtime/open-runtime.ts';
 import { removePolicyRules } from '../../agents/node/policy/agent.ts';
 import { removeProxyRules } from '../../agents/node/proxy/cleanup.ts';
 import { routeLocalhost } from '../../agents/node/proxy/kernel.ts';
@@ -33,6 +32,7 @@ import { messageOf } from '../lib/errors.ts';
 import type { Logger } from '../lib/logger.ts';
 import { ifMissing } from '../lib/missing-files.ts';
 import { kubeletDirOf } from '../settings/plugin-settings.ts';
+import { runtimeOf } from '../settings/runtime-settings.ts';
 import type { NodeConfig } from '../settings/settings.ts';
 import { undoHostChanges } from './host-changes.ts';
 import { LOG_DIRECTORY } from './host-logs.ts';
@@ -48,7 +48,7 @@ export async function cleanUpHost(
   log: Logger,
   { keepLogs = false } = {},
 ): Promise<string[]> {
-  const { dockerSocket, cniBinDirs, dataDir, nodeName, cgroupRoot } = config;
+  const { cniBinDirs, dataDir, nodeName, cgroupRoot } = config;
   const failures: string[] = [];
   const attempt = async (what: string, work: () => Promise<unknown>): Promise<void> => {
     try {
@@ -67,7 +67,7 @@ export async function cleanUpHost(
     const { GuardFiles } = await import('./upgrade-guard.ts');
     await new GuardFiles(dataDir).uninstall();
   });
-  const runtime = createDockerRuntime({ socketPath: dockerSocket });
+  const { runtime, imageStore } = await openRuntime(runtimeOf(config), { logRoot: LOG_DIRECTORY });
   // Errors are ignored here, because the removal of the containers below reports a failure. A
   // container that is blocked on a stalled volume exits only once that volume is stopped.
   await stopContainers(runtime, nodeName).catch(() => {});
@@ -83,7 +83,7 @@ export async function cleanUpHost(
   });
   await attempt('the sandbox image', async () => {
     const image = await runtime.image(SANDBOX_IMAGE, deadline());
-    if (image) await createDockerImages(dockerSocket).remove(image.id, deadline());
+    if (image) await imageStore.remove(image.id, deadline());
   });
   await attempt("the pods' volumes in the kubelet directory", async () => {
     const { ViewFiles } = await import('../../agents/node/pods/volumes/kubelet-view/view-files.ts');
@@ -104,7 +104,7 @@ export async function cleanUpHost(
   if (!keepLogs)
     await attempt('the kept logs', () => removeKeptLogs(keptLogsLink(dataPaths(dataDir).pods)));
   await attempt('the control groups of pods', async () => {
-    // If Docker does not answer, its cgroup driver is unknown, so clean up for both drivers.
+    // If the runtime does not answer, its cgroup driver is unknown, so clean up for both drivers.
     const info = await runtime.info(deadline()).catch(() => undefined);
     for (const driver of info ? [info.groupDriver] : (['cgroupfs', 'systemd'] as const)) {
       await removeControlGroups(cgroupRoot, driver);

@@ -26,7 +26,12 @@ type HostChanges = {
   /** The settings of the last start that the cleanup needs. */
   readonly settings?: Pick<
     NodeConfig,
-    'dockerSocket' | 'cgroupRoot' | 'cniBinDirs' | 'cniConfDir' | 'kubeletDir'
+    | 'containerRuntimeEndpoint'
+    | 'dockerSocket'
+    | 'cgroupRoot'
+    | 'cniBinDirs'
+    | 'cniConfDir'
+    | 'kubeletDir'
   >;
   /** The values from before the node changed them. */
   readonly sysctls?: Sysctls;
@@ -59,7 +64,14 @@ export async function recordHostChanges(config: NodeConfig, cluster: CidrSetting
   const pending = await pendingSysctls(cidrsOf(cluster).clusterCidrs.map(familyOf));
   const networkManager = hasNetworkManager() ? NETWORK_MANAGER_DROP_IN : undefined;
   const changes: HostChanges = {
-    settings: { dockerSocket, cgroupRoot, cniBinDirs, cniConfDir, kubeletDir },
+    settings: {
+      containerRuntimeEndpoint: config.containerRuntimeEndpoint,
+      dockerSocket,
+      cgroupRoot,
+      cniBinDirs,
+      cniConfDir,
+      kubeletDir,
+    },
     sysctls: { ...pending, ...(await pendingCloseWait()), ...known.sysctls },
     directories: known.directories ?? SHARED_DIRECTORIES.filter((path) => !existsSync(path)),
     ...(networkManager && { networkManager }),

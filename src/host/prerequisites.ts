@@ -6,6 +6,7 @@
 import { SkeinError } from '../lib/errors.ts';
 import { installCommand } from '../lib/linux/packages.ts';
 import { exists } from '../lib/missing-files.ts';
+import { runtimeOf } from '../settings/runtime-settings.ts';
 import type { NodeConfig } from '../settings/settings.ts';
 
 export type Prerequisite = {
@@ -49,7 +50,17 @@ export async function missingPrerequisites(config: NodeConfig): Promise<Prerequi
     const what = `the CNI plugin "${plugin}" (in ${config.cniBinDirs.join(' or ')})`;
     lack(what, 'containernetworking-plugins');
   }
-  if (await exists(config.dockerSocket)) return missing;
+  const { name, socketPath } = runtimeOf(config);
+  if (await exists(socketPath)) return missing;
+  if (name === 'containerd') {
+    if (await findIn(searched, 'containerd')) {
+      missing.push({
+        what: `containerd: nothing listens at ${socketPath}`,
+        remedy: 'start it with: systemctl start containerd',
+      });
+    } else lack(`containerd (no socket at ${socketPath})`, 'containerd');
+    return missing;
+  }
   if (process.env['DOCKER_HOST']) {
     missing.push({
       what: 'a local Docker that runs as root (DOCKER_HOST is ignored)',

@@ -3,6 +3,7 @@
 import type { EventEmitter } from 'node:events';
 import type { NodeAgentDeps } from '../../agents/node/common/node-agent.ts';
 import type { NodeAgents } from '../../agents/node/index.ts';
+import type { OpenRuntime } from '../../agents/node/pods/runtime/open-runtime.ts';
 import type { StreamsFor } from '../api/streams/endpoints.ts';
 import type { Evidence } from '../contracts/node-health.ts';
 import type { StartStep } from '../control/start-progress.ts';
@@ -42,7 +43,7 @@ export type Simulation = {
 };
 
 /** The parts of a node up to and including its store. The services are started on top of these. */
-export type NodeContext<Core = ClusterCore> = {
+export type NodeContext<Core = ClusterCore> = OpenRuntime & {
   readonly core: Core;
   readonly config: NodeConfig;
   readonly paths: DataPaths;

@@ -6,6 +6,7 @@
 import { EventEmitter } from 'node:events';
 import { flushCompileCache } from 'node:module';
 import { readDuration } from '../../agents/node/pods/eviction/thresholds.ts';
+import { openRuntime } from '../../agents/node/pods/runtime/open-runtime.ts';
 import { checkSocketPath } from '../control/server.ts';
 import { clearStep, recordStep, START_STEPS, type StartStep } from '../control/start-progress.ts';
 import { dataPaths, readNodeFile, takeDataDir, unusable } from '../data-directory/data-dir.ts';
@@ -15,6 +16,7 @@ import { NodeEvidence } from '../health/node-evidence.ts';
 import { watchProcessor } from '../health/processor-watch.ts';
 import { cleanUpHost } from '../host/cleanup.ts';
 import { checkPorts } from '../host/free-ports.ts';
+import { LOG_DIRECTORY } from '../host/host-logs.ts';
 import { dockerServiceAt } from '../host/hung-docker/docker-service.ts';
 import { restartHungDocker } from '../host/hung-docker/restart-hung-docker.ts';
 import { releaseAfterStart } from '../host/idle-memory.ts';
@@ -33,6 +35,7 @@ import type { Logger } from '../lib/logger.ts';
 import { createMetrics } from '../lib/metrics.ts';
 import { entropyRandom } from '../lib/random.ts';
 import { apiEndpoint, keepFamily } from '../settings/own-addresses.ts';
+import { runtimeOf } from '../settings/runtime-settings.ts';
 import type { NodeConfig, SettingKey } from '../settings/settings.ts';
 import type { NodeRole, Shared, Starting } from './context.ts';
 import { StopList } from './stop-list.ts';
@@ -185,7 +188,7 @@ type Started = {
 async function start(
   config: NodeConfig,
   role: NodeRole,
-  starting: Omit<Starting, 'config' | 'paths' | 'begin'>,
+  starting: Omit<Starting, 'config' | 'paths' | 'begin' | 'runtime' | 'imageStore'>,
 ): Promise<Started> {
   const { shared, stops } = starting;
   const paths = dataPaths(config.dataDir);
@@ -205,8 +208,20 @@ async function start(
     docker: dockerServiceAt(config.dockerSocket),
   });
   stops.add('restart of a hung Docker', async () => endRestarts());
+  const opened = await openRuntime(runtimeOf(config), {
+    clock: shared.clock,
+    random: shared.random,
+    logRoot: LOG_DIRECTORY,
+    logRotation: { fileMib: config.containerLogMaxMib, files: config.containerLogMaxFiles },
+  });
   await begin('cluster');
-  const { detectedAddresses, ...parts } = await role.start({ ...starting, config, paths, begin });
+  const { detectedAddresses, ...parts } = await role.start({
+    ...starting,
+    ...opened,
+    config,
+    paths,
+    begin,
+  });
   const volumes = volumesIn(paths.volumes);
   const shutdown = new GracefulShutdown(
     { ...shared, ...parts, volumes, init: hasSystemd() ? SYSTEMD : undefined },

@@ -6,6 +6,7 @@
 import { EventEmitter, once } from 'node:events';
 import { mkdir } from 'node:fs/promises';
 import { flushCompileCache } from 'node:module';
+import { openRuntime } from '../../agents/node/pods/runtime/open-runtime.ts';
 import { dataPaths } from '../data-directory/data-dir.ts';
 import { NodeEvidence } from '../health/node-evidence.ts';
 import { systemClock as clock } from '../lib/clock.ts';
@@ -47,6 +48,7 @@ async function start(): Promise<void> {
   await mkdir(config.dataDir, { recursive: true, mode: 0o700 });
   await replicaRole(thread).start({
     ...order,
+    ...(await openRuntime({ name: 'docker', socketPath: config.dockerSocket })),
     config,
     given,
     paths: dataPaths(config.dataDir),

@@ -147,6 +147,7 @@ const CONTROLLER_FLAGS: Readonly<Record<string, Translation>> = {
 const TRANSLATIONS: Readonly<Record<string, Translation>> = {
   'cluster-init': () => [],
   'cluster-reset': ifTrue(refused('run skein recover, or skein restore')),
+  'container-runtime-endpoint': ifValid('containerRuntimeEndpoint'),
   debug: ifTrue(setting('logLevel', 'debug')),
   disable: (value) =>
     itemsOf(value)
@@ -213,8 +214,10 @@ const ANSWERS: readonly (readonly [keys: RegExp, meaning: Meaning])[] = [
   [/^(log|v|vmodule|alsologtostderr)$/, unused('the log goes to the journal; see logLevel')],
   [/^image-credential-provider-/, unused('registryConfig may name credential helpers')],
   [
-    /^(container-runtime-endpoint|image-service-endpoint|snapshotter|default-runtime|selinux)$/,
-    unused('containers run in Docker: see dockerSocket, and /etc/docker/daemon.json'),
+    /^(image-service-endpoint|snapshotter|default-runtime|selinux)$/,
+    unused(
+      'the runtime has its own settings: /etc/docker/daemon.json, or /etc/containerd/config.toml',
+    ),
   ],
   [/^(pause-image|system-default-registry)$/, unused('Skein pulls no image of its own')],
   [

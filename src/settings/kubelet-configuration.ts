@@ -3,6 +3,7 @@
 import { runtimeReserveBytes } from '../../agents/node/pods/node-object/allocatable.ts';
 import { parseTaint } from './node-settings.ts';
 import { KUBE_RESERVED_MIB } from './resource-settings.ts';
+import { runtimeOf } from './runtime-settings.ts';
 import type { NodeConfig } from './settings.ts';
 
 type ReserveKey = 'kubeReserved' | 'systemReserved';
@@ -24,7 +25,7 @@ export function kubeletConfiguration(config: NodeConfig, memoryBytes: number): o
     authorization: { mode: 'Webhook' },
     registerNode: true,
     cgroupDriver: 'cgroupfs',
-    containerRuntimeEndpoint: `unix://${config.dockerSocket}`,
+    containerRuntimeEndpoint: `unix://${runtimeOf(config).socketPath}`,
     containerLogMaxSize: `${config.containerLogMaxMib}Mi`,
     containerLogMaxFiles: config.containerLogMaxFiles,
     crashLoopBackOff: { maxContainerRestartPeriod: `${config.maxContainerRestartPeriodSeconds}s` },

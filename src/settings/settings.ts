@@ -22,6 +22,7 @@ import { NODE_SETTINGS } from './node-settings.ts';
 import { PLUGIN_SETTINGS } from './plugin-settings.ts';
 import { PROXY_SETTINGS } from './proxy-settings.ts';
 import { RESOURCE_SETTINGS } from './resource-settings.ts';
+import { RUNTIME_SETTINGS } from './runtime-settings.ts';
 import {
   atLeastOne,
   byDefault,
@@ -30,7 +31,6 @@ import {
   ipAddress,
   isNodeName,
   list,
-  localSocket,
   NODE_NAME_RULE,
   oneOf,
   orEmpty,
@@ -149,11 +149,7 @@ export const SETTINGS = {
     ...byDefault('fallback'),
     read: oneOf('fallback', 'off'),
   },
-  dockerSocket: {
-    describe: "the socket of this machine's Docker daemon; DOCKER_HOST is ignored",
-    ...byDefault('/var/run/docker.sock'),
-    read: localSocket,
-  },
+  ...RUNTIME_SETTINGS,
   cniBinDirs: {
     describe: 'directories of CNI plugins, separated by commas',
     ...byDefault(['/opt/cni/bin', '/usr/lib/cni', '/usr/libexec/cni', '/usr/lib/skein/bin']),

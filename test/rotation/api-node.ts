@@ -5,6 +5,7 @@
 
 import { EventEmitter } from 'node:events';
 import { mkdir } from 'node:fs/promises';
+import { openRuntime } from '../../agents/node/pods/runtime/open-runtime.ts';
 import { createActorSystem } from '../../src/actors/system.ts';
 import type { Client } from '../../src/client/types.ts';
 import { serveControl } from '../../src/control/server.ts';
@@ -94,7 +95,17 @@ export async function startApiNode(settings: ApiNodeSettings, token?: string): P
     stops.add('membership', () => membership.stop());
     await core.consensus.replayed;
     const begin = async () => {};
-    const client = await startServices({ core, config, paths, shared, stops, signal, begin });
+    const opened = await openRuntime({ name: 'docker', socketPath: '/nonexistent' });
+    const client = await startServices({
+      ...opened,
+      core,
+      config,
+      paths,
+      shared,
+      stops,
+      signal,
+      begin,
+    });
     return { core, client, stop: () => stops.run() };
   } catch (error) {
     await stops.run();

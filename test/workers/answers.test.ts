@@ -1,6 +1,7 @@
 /** An untrusted worker's answer to a question for all nodes cannot spoil the answers of the others. */
 
 import t from 'tap';
+import { openRuntime } from '../../agents/node/pods/runtime/open-runtime.ts';
 import { dataPaths } from '../../src/data-directory/data-dir.ts';
 import { serveMembers } from '../../src/diagnostics/history/ask-members.ts';
 import { NodeHistory } from '../../src/diagnostics/history/node-history.ts';
@@ -14,7 +15,8 @@ import { pacedClock as clock } from '../support/paced-clock.ts';
 import { put } from '../support/store-values.ts';
 import { World } from './support.ts';
 
-const CONFIG = { nodeName: 'a', dockerSocket: '/nonexistent' };
+const CONFIG = { nodeName: 'a' };
+const OPENED = await openRuntime({ name: 'docker', socketPath: '/nonexistent' });
 
 /** `answered(value, ask)` runs `ask` while the worker answers `method` with `value`. */
 async function setUp(method: string) {
@@ -36,7 +38,7 @@ t.test(
       put(`/core/pods/n/${nodeName}`, { spec: { nodeName } }),
     );
     await parts.store.transact({ checks: [], operations });
-    const usage = serveUsage(parts, CONFIG);
+    const usage = serveUsage({ ...parts, ...OPENED }, CONFIG);
     const figures = { cpuNanocores: 1.5, cpuTotalNanoseconds: 1e17, memoryBytes: 0 };
     const podOf = (pod: string) => ({
       namespace: 'n',
@@ -85,6 +87,7 @@ t.test(
 t.test('answers: a malformed list of images is an error of that worker', async (t) => {
   const { answered, mesh, store, ...shared } = await setUp('images.list');
   const context = {
+    ...OPENED,
     core: { mesh, store },
     config: CONFIG,
     paths: dataPaths('/nonexistent'),

@@ -2,6 +2,7 @@
 
 import { EventEmitter } from 'node:events';
 import type { Test } from 'tap';
+import { openRuntime } from '../../agents/node/pods/runtime/open-runtime.ts';
 import { callControl } from '../../src/control/client.ts';
 import { dataPaths } from '../../src/data-directory/data-dir.ts';
 import { NodeEvidence } from '../../src/health/node-evidence.ts';
@@ -58,6 +59,7 @@ async function startWorker(settings: ApiNodeSettings) {
   const ended = Promise.withResolvers<Error>();
   const core = await openWorker(
     {
+      ...(await openRuntime({ name: 'docker', socketPath: '/nonexistent' })),
       ...{ ...configOf(settings), paths: dataPaths(settings.dataDir), stops },
       shared: {
         clock,

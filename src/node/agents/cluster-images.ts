@@ -19,8 +19,6 @@ import {
   type TakeOrder,
   takeImage,
 } from '../../../agents/node/pods/images/take.ts';
-import { createDockerImages } from '../../../agents/node/pods/runtime/docker/docker-images.ts';
-import { createDockerRuntime } from '../../../agents/node/pods/runtime/docker/docker-runtime.ts';
 import type { MemberRecord } from '../../data-directory/data-dir.ts';
 import type { ImagesOfNode, NodeImages } from '../../extension/host.ts';
 import { ARCHITECTURE } from '../../lib/architecture.ts';
@@ -110,15 +108,13 @@ export class ClusterImages implements NodeImages {
   #onArrived: (names: readonly string[]) => void = () => {};
 
   constructor(
-    { core: { mesh, store }, config, paths, shared }: NodeContext<CommonCore>,
+    { core: { mesh, store }, config, paths, shared, runtime, imageStore }: NodeContext<CommonCore>,
     sources?: ImagePeers,
   ) {
-    const { nodeName, dockerSocket } = config;
     const { clock, random, log } = shared;
     this.#components = { ...shared, mesh, store };
-    this.#nodeName = nodeName;
-    const runtime = createDockerRuntime({ socketPath: dockerSocket, clock, random });
-    this.imageStore = createDockerImages(dockerSocket);
+    this.#nodeName = config.nodeName;
+    this.imageStore = imageStore;
     this.disk = (signal) => imageDisk(runtime, signal);
     this.nodes = new PeerImages(
       {
@@ -291,7 +287,7 @@ export class ClusterImages implements NodeImages {
     for (const image of all.slice(0, IMAGES_SHOWN_MAX)) {
       const { configId: id, tags, digests, sizeBytes } = image;
       const pinned = isPinned(image);
-      // Reading the architecture costs a Docker call for each image, and Bundles need it only for
+      // Reading the architecture costs a call to the runtime for each image, and Bundles need it only for
       // loaded (pinned) images.
       const architecture = pinned
         ? (this.#architectures.get(id) ??

@@ -1,4 +1,4 @@
-/** What the pod agent works with on a real node: Docker, the other nodes' images, tokens, keys. */
+/** What the pod agent works with on a real node: the runtime, other nodes' images, tokens, keys. */
 
 import { mkdir } from 'node:fs/promises';
 import { identityOf } from '../../../agents/common/identity.ts';
@@ -6,12 +6,10 @@ import type { NodeAgentsDeps } from '../../../agents/node/index.ts';
 import { startFencing } from '../../../agents/node/pods/fencing/fenced-runtime.ts';
 import { ProcessWatchdogs } from '../../../agents/node/pods/fencing/watchdog.ts';
 import type { ServiceAccountTokens, Vault } from '../../../agents/node/pods/ports.ts';
-import { createDockerRuntime } from '../../../agents/node/pods/runtime/docker/docker-runtime.ts';
 import { DetailsCollector } from '../../../agents/node/pods/usage/details.ts';
 import type { ServiceAccountTokens as TokenIssuer } from '../../api/auth/service-account-tokens.ts';
 import { isTransient } from '../../client/errors.ts';
 import type { Client } from '../../client/types.ts';
-import { checkDocker } from '../../host/doctor/docker-checks.ts';
 import { SkeinError } from '../../lib/errors.ts';
 import type { Logger } from '../../lib/logger.ts';
 import type { CommonCore, NodeContext } from '../context.ts';
@@ -57,27 +55,24 @@ export function readBarrierUnless(
  * start of a container is checked against those leases.
  */
 export async function openPodPorts(
-  { core, config, paths, shared, stops }: NodeContext<CommonCore>,
+  { core, config, paths, shared, stops, runtime }: NodeContext<CommonCore>,
   { images, vault, cutOff, ...api }: Parts,
 ): Promise<NodeAgentsDeps['pods']> {
-  const { clock, random } = shared;
+  const { clock } = shared;
   const { nodeName, cgroupRoot } = config;
   const root = paths.pods;
   const log = shared.log.child({ agent: 'pods' });
   const { user, groups } = identityOf(`system:node:${nodeName}`);
   const client = api.client.as(user, groups).named('skein-pods');
   await mkdir(paths.manifests, { recursive: true, mode: 0o700 });
-  void checkDocker(config, process.env).then((findings) => {
-    for (const one of findings) {
-      if (one.level === 'error') log.error({ remedy: one.remedy }, one.detail);
-    }
-  });
-  const runtime = createDockerRuntime({
-    socketPath: config.dockerSocket,
-    logRotation: { fileMib: config.containerLogMaxMib, files: config.containerLogMaxFiles },
-    clock,
-    random,
-  });
+  if (runtime.name === 'docker') {
+    const { checkDocker } = await import('../../host/doctor/docker-checks.ts');
+    void checkDocker(config, process.env).then((findings) => {
+      for (const one of findings) {
+        if (one.level === 'error') log.error({ remedy: one.remedy }, one.detail);
+      }
+    });
+  }
   const watchdogs = new ProcessWatchdogs({ root, cgroupRoot });
   const readBarrier = readBarrierUnless(cutOff, core.store);
   const fencing = await startFencing(

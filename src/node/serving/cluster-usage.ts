@@ -4,12 +4,11 @@
  */
 
 import * as v from 'valibot';
-import { createDockerRuntime } from '../../../agents/node/pods/runtime/docker/docker-runtime.ts';
+import type { ContainerRuntime } from '../../../agents/node/pods/ports.ts';
 import { UsageCollector } from '../../../agents/node/pods/usage/collector.ts';
 import type { ClusterUsage, NodeUsage } from '../../contracts/usage.ts';
 import type { MemberRecord } from '../../data-directory/data-dir.ts';
 import type { Clock } from '../../lib/clock.ts';
-import type { Random } from '../../lib/random.ts';
 import { amount, expectValid } from '../../lib/schema.ts';
 import { readAllNodes } from '../../membership/members.ts';
 import { workerOfNode } from '../../membership/worker-records.ts';
@@ -21,7 +20,7 @@ import type { CommonCore } from '../context.ts';
 
 export type ClusterUsageComponents = Pick<CommonCore, 'mesh' | 'store'> & {
   readonly clock: Clock;
-  readonly random: Random;
+  readonly runtime: ContainerRuntime;
 };
 
 const USAGE_METHOD = 'node.usage';
@@ -43,10 +42,9 @@ const NODE_USAGE = v.object({
 
 /** Starts serving other nodes, and returns the client for their usage. */
 export function serveUsage(
-  { mesh, store, clock, random }: ClusterUsageComponents,
-  { nodeName, dockerSocket }: Pick<NodeConfig, 'nodeName' | 'dockerSocket'>,
+  { mesh, store, clock, runtime }: ClusterUsageComponents,
+  { nodeName }: Pick<NodeConfig, 'nodeName'>,
 ): ClusterUsage {
-  const runtime = createDockerRuntime({ socketPath: dockerSocket, clock, random });
   const collector = new UsageCollector({ runtime, clock }, nodeName);
   mesh.serve(USAGE_METHOD, () => collector.usage());
   const ask = async ({ peer, node }: MemberRecord): Promise<NodeUsage> => {

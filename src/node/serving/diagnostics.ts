@@ -1,6 +1,5 @@
 /** Wires src/diagnostics to this node. */
 
-import { createDockerRuntime } from '../../../agents/node/pods/runtime/docker/docker-runtime.ts';
 import type { Journal } from '../../contracts/journal.ts';
 import {
   type Diagnostics,
@@ -29,7 +28,7 @@ export function startNodeJournal({ core, config, shared, stops }: NodeContext): 
 
 /** Starts after the client and before the listeners, which mount its routes. */
 export function startNodeDiagnostics(
-  { core, config, paths, shared, stops }: NodeContext,
+  { core, config, paths, shared, stops, runtime }: NodeContext,
   {
     companyCertificate,
     ...sources
@@ -60,7 +59,7 @@ export function startNodeDiagnostics(
       },
       inheritsRemovedVersions: () => readRemovedVersions(store) === 'inherited',
       servers: () => apiServers({ store, companyCertificate }, config.apiPort),
-      runtime: createDockerRuntime({ socketPath: config.dockerSocket, clock, random }),
+      runtime,
       network: { networkPolicy: config.networkPolicy, ...cidrsOf(cluster) },
     },
     { nodeName: config.nodeName, directory: paths.pods },

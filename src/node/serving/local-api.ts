@@ -32,7 +32,7 @@ export type LocalApi = Awaited<ReturnType<typeof openLocalApi>>;
 
 /** Creates the verbs and the client, with the token issuer and the permissions behind them. */
 export async function openLocalApi(
-  { core, config, shared, stops }: NodeContext,
+  { core, config, shared, stops, runtime }: NodeContext,
   journal: Journal,
   features: Pick<ReplicaFeatures, 'admission' | 'roles'>,
 ) {
@@ -43,7 +43,7 @@ export async function openLocalApi(
   const audit = await auditLogOf({ ...shared, followed }, config);
   // Closed after the API, so that its last requests are audited as well.
   if (audit !== undefined) stops.add('audit log', () => audit.close());
-  const usage = serveUsage({ mesh, store, clock, random }, config);
+  const usage = serveUsage({ mesh, store, clock, runtime }, config);
   const isUnreachable = (nodeName: string) =>
     mesh
       .peers()

@@ -5,7 +5,6 @@
 
 import { RuleHealth } from '../../../agents/node/common/nftables/rule-health.ts';
 import { createNodeAgents } from '../../../agents/node/index.ts';
-import { createDockerRuntime } from '../../../agents/node/pods/runtime/docker/docker-runtime.ts';
 import { createActorSystem } from '../../actors/system.ts';
 import type { ActorSystem } from '../../actors/types.ts';
 import { serveControl } from '../../control/server.ts';
@@ -75,7 +74,7 @@ async function startWorker(
   releaseHeaps: () => Promise<void>,
 ): Promise<RunningParts> {
   const starting = withAgreedClock(bare);
-  const { config, paths, shared, stops, given } = starting;
+  const { config, paths, shared, stops, given, runtime } = starting;
   const { clock, random, log, metrics } = shared;
   let health: HealthSources | undefined;
   const core = await openWorker(starting, () =>
@@ -126,7 +125,7 @@ async function startWorker(
   });
   const features = extensions.map((one) => one.start?.(host) ?? {});
   await startAgents(context, { ...agents, images, client: host.client, features });
-  serveUsage({ mesh, store, clock, random }, config);
+  serveUsage({ mesh, store, clock, runtime }, config);
   serveNodeInternals({ mesh, store, metrics, details: pods.details }, config);
   serveHistory(context, actors);
   serveOwnPaths({ mesh, podPaths: agents.podPaths });
@@ -214,9 +213,11 @@ async function openPorts({
   return kubelet.port;
 }
 
-function serveHistory({ core, config, paths, shared, stops }: Context, actors: ActorSystem): void {
-  const { clock, random, log } = shared;
-  const runtime = createDockerRuntime({ socketPath: config.dockerSocket, clock, random });
+function serveHistory(
+  { core, config, paths, shared, stops, runtime }: Context,
+  actors: ActorSystem,
+): void {
+  const { clock, log } = shared;
   const { stop } = startOwnHistory(
     { mesh: core.mesh, members: () => [], actors, runtime, clock, log },
     { nodeName: config.nodeName, directory: paths.pods },

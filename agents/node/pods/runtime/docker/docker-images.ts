@@ -23,8 +23,11 @@ import {
 import { createDockerRuntime, type DockerRuntime } from './docker-runtime.ts';
 
 /** The images of the Docker daemon at a socket. Default /var/run/docker.sock. */
-export function createDockerImages(socketPath = '/var/run/docker.sock'): ImageStore {
-  return new DockerImages(socketPath);
+export function createDockerImages(
+  socketPath = '/var/run/docker.sock',
+  runtime: DockerRuntime = createDockerRuntime({ socketPath }),
+): ImageStore {
+  return new DockerImages(socketPath, runtime);
 }
 
 /** One line of the response to a load. */
@@ -64,9 +67,9 @@ class DockerImages implements ImageStore {
   readonly #containerd = new ContainerdStore();
   #cached: { readonly info: DockerInfo; readonly untilMs: number } | undefined;
 
-  constructor(socketPath: string) {
+  constructor(socketPath: string, runtime: DockerRuntime) {
     this.#docker = dockerAt(socketPath);
-    this.#runtime = createDockerRuntime({ socketPath });
+    this.#runtime = runtime;
   }
 
   async list(signal: AbortSignal): Promise<readonly StoredImage[]> {

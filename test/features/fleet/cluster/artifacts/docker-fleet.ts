@@ -3,6 +3,7 @@
 import { hash } from 'node:crypto';
 import { Readable } from 'node:stream';
 import type { Test } from 'tap';
+import { openRuntime } from '../../../../../agents/node/pods/runtime/open-runtime.ts';
 import type { Channels, MeshStream, StreamHandler } from '../../../../../src/contracts/channels.ts';
 import type { ControlUpload } from '../../../../../src/control/server.ts';
 import { HubArtifacts } from '../../../../../src/features/fleet/cluster/artifacts/hub-artifacts.ts';
@@ -52,7 +53,8 @@ async function startNode(t: Test, daemon: DaemonName, core: Parameters<typeof le
   t.teardown(() => dockerd.stop());
   const context = {
     core,
-    config: { nodeName: daemon, dockerSocket: dockerd.socketPath },
+    ...(await openRuntime({ name: 'docker', socketPath: dockerd.socketPath })),
+    config: { nodeName: daemon },
     paths: { root: dockerd.directory, images: `${dockerd.directory}/images` },
     shared: { clock, random: seededRandom(1), log },
     stops: { add: (_name: string, stop: () => Promise<void>) => t.teardown(stop) },
