@@ -31,8 +31,7 @@ function sample(shape: FieldSchema, path: readonly string[]): unknown {
   }
   const { fields } = typeSchema(shape.ref);
   const [name = Object.keys(fields)[0] ?? '', ...rest] = path;
-  // Only there it is false that asks for something.
-  return { [name]: name === 'hostUsers' ? false : sample(fields[name] as FieldSchema, rest) };
+  return { [name]: sample(fields[name] as FieldSchema, rest) };
 }
 
 /** The warnings of the steps of a write, for an object that has only the field. */

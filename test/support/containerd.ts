@@ -2,7 +2,7 @@
 
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdir, mkdtemp, writeFile } from 'node:fs/promises';
+import { chmod, mkdir, mkdtemp, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Readable } from 'node:stream';
@@ -61,6 +61,8 @@ let started = 0;
 /** Starts a daemon; it answers when this resolves. Call `stop` also when a test fails. */
 export async function startContainerd(options: ContainerdOptions = {}): Promise<TestContainerd> {
   const directory = await mkdtemp(join(tmpdir(), 'skein-containerd-'));
+  // A pod with a user namespace must reach its root below this directory.
+  await chmod(directory, 0o711);
   const netns = `sk-containerd-${process.pid}-${started++}`;
   const create = options.sharesNetwork ? ['attach', netns, String(process.pid)] : ['add', netns];
   await runCommand('ip', ['netns', ...create]);

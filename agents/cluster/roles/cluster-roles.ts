@@ -239,6 +239,7 @@ export const CLUSTER_ROLES: Readonly<Record<string, DefaultRole>> = {
       change core pods/finalizers`,
   },
   'system:skein:volume-scheduler': { rules: 'list,watch skein.io replicatedvolumes' },
+  'system:skein:runtime-scheduler': { rules: 'list,watch node.k8s.io runtimeclasses' },
   'system:skein:pod-range-allocator': { rules: 'list,watch,patch skein.io podranges' },
   'system:node-proxier': {
     rules: `
@@ -314,6 +315,7 @@ export const CLUSTER_BINDINGS: Readonly<Record<string, readonly string[]>> = {
   'system:kube-scheduler': ['User:system:kube-scheduler'],
   'system:volume-scheduler': ['User:system:kube-scheduler'],
   'system:skein:volume-scheduler': ['User:system:kube-scheduler'],
+  'system:skein:runtime-scheduler': ['User:system:kube-scheduler'],
   'system:node': [],
   'system:skein:pod-range-allocator': ['kube-system/node-controller'],
   'system:service-account-issuer-discovery': ['Group:system:serviceaccounts'],

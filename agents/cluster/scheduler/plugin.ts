@@ -29,6 +29,8 @@ export interface ClusterView {
   readonly hasAntiAffinity?: boolean;
   services(namespace: string): readonly Service[];
   namespaceLabels(namespace: string): Readonly<Record<string, string>>;
+  /** The handler of a RuntimeClass. Default, and for an unknown class: undefined. */
+  runtimeHandler?(runtimeClass: string): string | undefined;
   readonly storage: StorageView;
   /** The plans for the pod's ResourceClaims. Absent: devices exclude no node. */
   readonly devices?: DevicePlans | undefined;

@@ -95,6 +95,7 @@ class Scheduler implements PodObserver {
       hasAntiAffinity: this.#snapshot.hasAntiAffinity,
       services: (namespace) => client.informer('Service').list(namespace),
       namespaceLabels: (name) => client.informer('Namespace').get({ name })?.metadata.labels ?? {},
+      runtimeHandler: (name) => client.informer('RuntimeClass').get({ name })?.handler,
       storage: this.#volumes.view(),
     };
   }
@@ -113,6 +114,7 @@ class Scheduler implements PodObserver {
         this.#ready.whenReady(signal),
         client.informer('Service').whenIndexed(signal),
         client.informer('Namespace').whenIndexed(signal),
+        client.informer('RuntimeClass').whenIndexed(signal),
         client.informer('PersistentVolumeClaim').whenIndexed(signal),
         client.informer('PersistentVolume').whenIndexed(signal),
         replicatedVolumesOf(client).whenSynced(signal),

@@ -24,6 +24,7 @@ import type {
   RuntimeClasses,
   TrustSource,
 } from './ports.ts';
+import type { UserNamespaces } from './security/user-namespaces.ts';
 import type { PodRecord } from './state/record.ts';
 import type { EffectScope } from './state/step.ts';
 import type { VolumeManager } from './volumes/volume-manager.ts';
@@ -50,6 +51,7 @@ export type PodServices = {
   readonly client: Client;
   readonly events: EventRecorder;
   readonly checkpoints: Checkpoints;
+  readonly userNamespaces: UserNamespaces;
   /** See `sandbox/memory-gate.ts`. */
   readonly memoryGate: {
     observe(record: PodRecord): void;

@@ -35,6 +35,7 @@ import { watchPlugins } from './plugins/plugin-watcher.ts';
 import { MemoryGate } from './sandbox/memory-gate.ts';
 import { releaseOrphans } from './sandbox/orphans.ts';
 import { addStartProbes } from './sandbox/start-probes.ts';
+import { UserNamespaces } from './security/user-namespaces.ts';
 import { PodShutdown } from './shutdown/pod-shutdown.ts';
 import { runMirrorReconciler } from './static/mirrors.ts';
 import { staticPodsBehaviour } from './static/static-actor.ts';
@@ -362,6 +363,7 @@ export class Kubelet {
         root,
       ),
       imageVolumes,
+      userNamespaces: new UserNamespaces(root),
       images: new Images(
         {
           runtime,

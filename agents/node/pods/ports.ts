@@ -292,6 +292,8 @@ export type RuntimeInfo = {
   readonly recursiveReadOnly: readonly string[];
   /** The runtime handlers that support `SandboxConfig.userNamespace`. Default none. */
   readonly userNamespaces?: readonly string[];
+  /** True if the runtime cannot apply `RuntimeSecurity.hasStrictGroups`. Default false. */
+  readonly lacksStrictGroups?: boolean;
   /** True if the runtime pulls through a proxy of its own. Default false. */
   readonly hasProxy?: boolean;
   /** True if the runtime has mirrors of its own for the default registry. Default false. */

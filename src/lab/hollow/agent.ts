@@ -47,6 +47,8 @@ const MACHINE: NodeFacts = {
   kernelVersion: 'hollow',
   osImage: 'hollow',
 };
+/** A simulated pod may ask for a user namespace. */
+const RUNTIME = { handlers: [''], recursiveReadOnly: [], userNamespaces: [''] };
 
 /** Runs the agent, and resolves when the signal has stopped it. */
 export function runAgent(components: AgentComponents, spec: AgentSpec): Promise<void> {
@@ -84,7 +86,13 @@ export function hollowNode(spec: AgentSpec, nowMs: number): Node {
       nodeLabels: { [HOLLOW_KEY]: 'true', [ZONE_LABEL]: zone },
       reserved: { kubeReserved: {}, systemReserved: {}, eviction: {} },
     },
-    { facts: MACHINE, runtimeVersion: `hollow://${VERSION}`, images: [], pressures: [] },
+    {
+      facts: MACHINE,
+      runtimeVersion: `hollow://${VERSION}`,
+      runtime: RUNTIME,
+      images: [],
+      pressures: [],
+    },
     nowMs,
   );
   const taints = isTainted ? [{ key: HOLLOW_KEY, value: 'true', effect: 'NoSchedule' }] : [];

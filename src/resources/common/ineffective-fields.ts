@@ -33,10 +33,6 @@ const ELECTION = {
   why: 'dropped, since Skein has no coordinated leader election',
   isDropped: true,
 };
-const PROC_MOUNT = {
-  why: 'needs a user namespace, which nodes do not have for pods',
-  harmless: 'Default',
-};
 
 /**
  * Fields of dynamic resource allocation (DRA), grouped by the feature that Skein lacks. They are
@@ -114,7 +110,6 @@ export const INEFFECTIVE_FIELDS: ReadonlyMap<string, Ineffective> = new Map([
     },
     'PodSecurityContext.windowsOptions': WINDOWS,
     'PodSpec.schedulingGroup': { why: 'has no effect: pods are scheduled one by one' },
-    'SecurityContext.procMount': PROC_MOUNT,
     'SecurityContext.windowsOptions': WINDOWS,
   }),
 ]);

@@ -29,6 +29,17 @@ const evaluate = (
   version: Standard['version'] = 'latest',
 ) => findingsText(evaluatePod({ level, version }, pod));
 
+t.test('pod security: since 1.35 a pod with a user namespace may run as root', async (t) => {
+  const spec = { hostUsers: false };
+  const root = podLike({ spec, security: { ...GOOD, runAsNonRoot: false, runAsUser: 0 } });
+  t.equal(evaluate('restricted', root), '');
+  t.match(evaluate('restricted', root, 34), /^runAsNonRoot != true .*, runAsUser=0 /);
+  const unmasked = podLike({ spec, security: { ...GOOD, procMount: 'Unmasked' } });
+  t.equal(evaluate('baseline', unmasked), '');
+  t.match(evaluate('baseline', unmasked, 34), /^procMount /);
+  t.match(evaluate('restricted', unmasked), /^procMount [^(]*\([^(]*$/);
+});
+
 t.test('pod security: baseline refuses known privilege escalations', (t) => {
   const cases: readonly [Case, string][] = [
     [{}, ''],

@@ -94,6 +94,25 @@ const nodeDeclaredFeatures: FilterPlugin = {
   },
 };
 
+/** A pod with `hostUsers: false` needs a node whose runtime handler has user namespaces. */
+const userNamespaces: FilterPlugin = {
+  name: 'UserNamespaces',
+  requeueOn: [onNodeChange(({ status }) => status?.runtimeHandlers)],
+  begin({ pod: { spec } }, view) {
+    if (spec.hostUsers !== false) return undefined;
+    const handler = spec.runtimeClassName ? view.runtimeHandler?.(spec.runtimeClassName) : '';
+    // A leader of release 0.5.0 drops the default handler's empty name.
+    return ({ node }) =>
+      node.status?.runtimeHandlers?.some(
+        ({ name = '', features }) => name === handler && features?.userNamespaces,
+      )
+        ? PASSES
+        : refuse(
+            'node(s) had no user namespaces for hostUsers: false (they need containerd 2.0 or newer)',
+          );
+  },
+};
+
 /** Cpu, memory, extended resources, and the node's limit of pods. */
 const nodeResourcesFit: FilterPlugin = {
   name: 'NodeResourcesFit',
@@ -160,6 +179,7 @@ export const FILTERS: readonly FilterPlugin[] = [
   taintToleration,
   nodeAffinity,
   nodeDeclaredFeatures,
+  userNamespaces,
   nodePorts,
   nodeResourcesFit,
   volumeRestrictions,

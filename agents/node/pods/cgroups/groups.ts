@@ -6,7 +6,7 @@ import { runCommand } from '../../../../src/lib/linux/command.ts';
 import { type Logger, silentLogger } from '../../../../src/lib/logger.ts';
 import { type QosClass, qosClassOf } from '../../../../src/resources/core/pod/qos.ts';
 import type { Pod } from '../../../common/kinds.ts';
-import type { ControlGroups } from '../ports.ts';
+import type { ControlGroups, RuntimeName } from '../ports.ts';
 import { Hierarchies } from './hierarchies.ts';
 import {
   BEST_EFFORT_LIMITS,
@@ -32,6 +32,8 @@ import { GroupWriter } from './writer.ts';
 export type ControlGroupsComponents = {
   /** The runtime's cgroup driver; retried until it is known. */
   readonly driver: () => Promise<GroupDriver>;
+  /** Default docker. */
+  readonly runtime?: RuntimeName;
   readonly log: Logger;
   /** Default: those of this machine. */
   readonly hierarchies?: Hierarchies;
@@ -54,6 +56,8 @@ type PodGroupState = {
 
 /** A pod's oom_kill count before the exit of container `asked`, and now. */
 type OomKills = { readonly before: number; readonly now: number; readonly asked: string };
+
+const SCOPE_PREFIXES = { docker: 'docker', containerd: 'cri-containerd' } as const;
 
 /** The lock key for kubepods and the QoS cgroups. A pod's lock key is its uid. */
 const SHARED = '/';
@@ -122,7 +126,11 @@ class PodGroups implements ControlGroups {
     };
     if (container) {
       const { id, name, limitBytes } = container;
-      await check(`container "${name}"`, `${path}/${containerGroup(id, driver)}`, limitBytes);
+      await check(
+        `container "${name}"`,
+        `${path}/${containerGroup(id, driver, this.#components.runtime)}`,
+        limitBytes,
+      );
     }
     const { memoryBytes } = podGroupLimits(pod, this.#options);
     if (memoryBytes !== this.#pods.get(uid)?.limits.memoryBytes)
@@ -256,7 +264,7 @@ class PodGroups implements ControlGroups {
     if (held === undefined) return undefined;
     const { driver } = await this.#prepared();
     const path = groupPath(podGroup(this.#root, held.qos, uid), driver);
-    return `${path}/${containerGroup(containerId, driver)}`;
+    return `${path}/${containerGroup(containerId, driver, this.#components.runtime)}`;
   }
 
   /**
@@ -326,6 +334,6 @@ export async function removeControlGroups(
   await writer.remove(podsGroup(rootGroup(root)));
 }
 
-function containerGroup(id: string, driver: GroupDriver): string {
-  return driver === 'systemd' ? `docker-${id}.scope` : id;
+function containerGroup(id: string, driver: GroupDriver, runtime: RuntimeName = 'docker'): string {
+  return driver === 'systemd' ? `${SCOPE_PREFIXES[runtime]}-${id}.scope` : id;
 }

@@ -167,6 +167,7 @@ async function prepare(
   const volumeGroups = volumes.groupsOf(pod.metadata.uid ?? '');
   const accounts = await accountsFor(services, request, how);
   const parentGroup = await withTimeout('groups', { clock, signal }, () => groups.ensure(pod));
+  const userNamespace = await services.userNamespaces.of(pod);
   const body = containerRequest(pod, spec, {
     settings,
     sandboxId,
@@ -175,9 +176,17 @@ async function prepare(
     round: request.round,
     env: built.env,
     mounts,
-    security: { imageUser: image.user, volumeGroups, accounts, seccomp, sandboxLabels },
+    security: {
+      imageUser: image.user,
+      volumeGroups,
+      accounts,
+      seccomp,
+      sandboxLabels,
+      hasOwnUsers: userNamespace !== undefined,
+    },
     ...(targetId === undefined ? {} : { targetId }),
     handler,
+    userNamespace,
   });
   const gaps = [
     ...(services.runtime.name === 'docker' ? hugePageGaps(pod, spec) : []),

@@ -32,7 +32,10 @@ export type NodeObservation = {
   readonly facts: NodeFacts;
   readonly runtimeVersion: string;
   /** Default: the Node reports neither runtime handlers nor features. */
-  readonly runtime?: Pick<RuntimeInfo, 'handlers' | 'recursiveReadOnly'>;
+  readonly runtime?: Pick<
+    RuntimeInfo,
+    'handlers' | 'recursiveReadOnly' | 'userNamespaces' | 'lacksStrictGroups'
+  >;
   /** Default: no resources of device plugins. */
   readonly devices?: DeviceCounts;
   readonly images: readonly ImageSummary[];
@@ -146,12 +149,12 @@ export function nodeStatus(
       ...(facts.swapBytes ? { swap: { capacity: facts.swapBytes } } : {}),
     },
     ...(runtime && {
-      features: { supplementalGroupsPolicy: true },
+      features: { supplementalGroupsPolicy: !runtime.lacksStrictGroups },
       runtimeHandlers: runtime.handlers.map((name) => ({
         name,
         features: {
           recursiveReadOnlyMounts: runtime.recursiveReadOnly.includes(name),
-          userNamespaces: false,
+          userNamespaces: runtime.userNamespaces?.includes(name) ?? false,
         },
       })),
     }),

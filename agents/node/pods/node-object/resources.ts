@@ -72,7 +72,7 @@ const MEMORY_BYTES_PER_SLOT = 256 * 1024 * 1024;
 /** `signal` aborts the lookup of the runtime's cgroup driver. */
 export function nodeResources(
   components: {
-    readonly runtime: Pick<ContainerRuntime, 'info'>;
+    readonly runtime: Pick<ContainerRuntime, 'name' | 'info'>;
     readonly clock: Clock;
     readonly log: Logger;
     readonly signal: AbortSignal;
@@ -100,7 +100,10 @@ export function nodeResources(
     groups:
       cgroupRoot === undefined
         ? NO_CONTROL_GROUPS
-        : createControlGroups({ driver, log }, { ...groupOptions, root: cgroupRoot }),
+        : createControlGroups(
+            { driver, runtime: runtime.name, log },
+            { ...groupOptions, root: cgroupRoot },
+          ),
     settings: {
       memoryBytes,
       oomScoreMin,

@@ -3,11 +3,11 @@
 import { hasCode, messageOf, SkeinError } from '../../../../src/lib/errors.ts';
 import type { Pod } from '../../../common/kinds.ts';
 import type { PodNetworkTarget } from '../../common/pod-attachment.ts';
-import { type CallContext, withTimeout } from '../common/deadlines.ts';
+import { type CallContext, withPatience, withTimeout } from '../common/deadlines.ts';
 import { type EventText, podSubject } from '../common/events.ts';
 import { sandboxOomScoreAdj } from '../common/resources.ts';
 import type { PodScope, PodServices } from '../deps.ts';
-import type { SandboxRequest } from '../ports.ts';
+import type { SandboxRequest, UserNamespace } from '../ports.ts';
 import { verifyHostUsers } from '../security/security-context.ts';
 import type { CreatedSandbox, SandboxAction } from '../state/pod.ts';
 import type { Effects } from '../state/step.ts';
@@ -58,10 +58,9 @@ async function createSandbox(
 ): Promise<CreatedSandbox> {
   const { settings, clock, slots, checkpoints, runtimeClasses, groups } = services;
   const { sandboxImage } = settings;
-  const refusal = verifyHostUsers(pod);
-  if (refusal !== undefined) throw new SkeinError('config-invalid', refusal);
   const call = { clock, signal };
   const handler = runtimeHandlerOf(pod, runtimeClasses);
+  const userNamespace = await userNamespaceFor(services, { pod, handler }, signal);
   if (attempt === 0) await services.memoryGate.pass(pod, signal);
   await services.devices.prepare(pod, signal);
   const parentGroup = await withTimeout('groups', call, () => groups.ensure(pod));
@@ -69,7 +68,7 @@ async function createSandbox(
     ? undefined
     : await expectRuntimeAttachment(services, call);
   const id = await slots.run(async () => {
-    const place = { image: sandboxImage, attempt, parentGroup, handler };
+    const place = { image: sandboxImage, attempt, parentGroup, handler, userNamespace };
     const starting = runSandbox(services, sandboxRequest(pod, settings, place), call);
     services.evidence?.watch('runtime', starting);
     services.evidence?.watch('sandbox', starting);
@@ -86,6 +85,19 @@ async function createSandbox(
     await removeSandbox(services, pod, id, new AbortController().signal).catch(() => {});
     throw error;
   }
+}
+
+/** Undefined for a pod with the host's users. Throws config-invalid if the runtime has no others. */
+async function userNamespaceFor(
+  { runtime, userNamespaces, clock }: PodServices,
+  { pod, handler }: { readonly pod: Pod; readonly handler: string | undefined },
+  signal: AbortSignal,
+): Promise<UserNamespace | undefined> {
+  if (pod.spec.hostUsers !== false) return undefined;
+  const info = await withPatience('inspect', { clock, signal }, (inner) => runtime.info(inner));
+  const refusal = verifyHostUsers(pod, { handler, handlers: info.userNamespaces });
+  if (refusal !== undefined) throw new SkeinError('config-invalid', refusal);
+  return userNamespaces.allocate(pod, signal);
 }
 
 /** The IPs of a running sandbox: from its checkpoint, or from a repeated CNI ADD. */

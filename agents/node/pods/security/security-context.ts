@@ -30,13 +30,15 @@ export type SecurityFacts = {
   readonly accounts?: ImageAccounts | undefined;
   /** Default: the runtime's profile. */
   readonly seccomp?: SeccompOptions;
+  /** True if the pod's sandbox has a user namespace. Default false. */
+  readonly hasOwnUsers?: boolean;
   /** Default none: the machine has no SELinux. */
   readonly sandboxLabels?: SeLinuxLabels | undefined;
 };
 
 /**
- * The container's security options. `procMount: Unmasked` is never granted: it requires a user
- * namespace, and here root in a container is root on the node.
+ * The container's security options. `procMount: Unmasked` is granted only in a user namespace,
+ * because root in any other container is root on the node.
  */
 export function securityOf(pod: Pod, spec: AnyContainer, facts: SecurityFacts): RuntimeSecurity {
   const { imageUser, volumeGroups = [], seccomp, accounts } = facts;
@@ -58,6 +60,7 @@ export function securityOf(pod: Pod, spec: AnyContainer, facts: SecurityFacts): 
     ...(own.readOnlyRootFilesystem ? { readOnlyRoot: true } : {}),
     ...(own.allowPrivilegeEscalation === false ? { noNewPrivileges: true } : {}),
     ...seccomp,
+    ...(facts.hasOwnUsers && own.procMount === 'Unmasked' ? { isProcUnmasked: true } : {}),
     ...(appArmor?.kind === 'unconfined' ? { appArmor: 'unconfined' } : {}),
     ...(appArmor?.kind === 'localhost' ? { appArmor: appArmor.name } : {}),
     ...(seLinux.length > 0 ? { seLinux } : {}),
@@ -88,12 +91,22 @@ export function verifyRunAsNonRoot(
 }
 
 /**
- * Returns an error message for `hostUsers: false`: Docker has user namespaces only daemon-wide. A
- * sandbox created by an earlier version keeps running.
+ * Returns an error message if the pod asks for a user namespace that the runtime's handler cannot
+ * give. Docker has user namespaces only daemon-wide, so it needs no `handlers`. A sandbox that an
+ * earlier version has created keeps running.
  */
-export function verifyHostUsers({ spec }: Pod): string | undefined {
-  if (spec.hostUsers !== false) return undefined;
-  return 'spec.hostUsers: false is not supported by the container runtime of this node, which has no user namespaces for pods: leave the field out, and let the containers run as another user than root (securityContext.runAsUser)';
+export function verifyHostUsers(
+  { spec }: Pod,
+  {
+    handler = '',
+    handlers = [],
+  }: {
+    readonly handler?: string | undefined;
+    readonly handlers?: readonly string[] | undefined;
+  } = {},
+): string | undefined {
+  if (spec.hostUsers !== false || handlers.includes(handler)) return undefined;
+  return 'spec.hostUsers: false is not supported by the container runtime of this node: user namespaces for pods need containerd 2.0 with runc 1.2 or crun 1.9. Let the scheduler choose the node, or leave the field out and let the containers run as another user than root (securityContext.runAsUser)';
 }
 
 /** The admission checks for sysctls, AppArmor and spec.os; undefined if the pod passes. */

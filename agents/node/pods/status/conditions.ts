@@ -130,8 +130,8 @@ function conditionOf(
   };
 }
 
-function sandboxState({ pod }: PodRecord, ok: boolean): ConditionState {
-  const message = ok ? undefined : verifyHostUsers(pod);
+function sandboxState({ pod, runtime }: PodRecord, ok: boolean): ConditionState {
+  const message = ok || runtime !== 'docker' ? undefined : verifyHostUsers(pod);
   return { ok, ...(message && { reason: 'UserNamespacesUnsupported', message }) };
 }
 

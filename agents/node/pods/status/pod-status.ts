@@ -231,7 +231,8 @@ export function stateOf(record: PodRecord, container: ContainerRecord): Containe
     case 'waiting': {
       const first = phase.reason === 'ContainerCreating';
       const reason = first ? waitingReason(record, container) : phase.reason;
-      const refusal = record.sandbox.kind === 'ready' ? undefined : verifyHostUsers(record.pod);
+      const isRefused = record.runtime === 'docker' && record.sandbox.kind !== 'ready';
+      const refusal = isRefused ? verifyHostUsers(record.pod) : undefined;
       const message = phase.message || refusal;
       return { waiting: { reason, ...(message ? { message } : {}) } };
     }

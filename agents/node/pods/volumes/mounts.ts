@@ -104,7 +104,7 @@ async function mountsBelow(path: string, signal: AbortSignal): Promise<string[]>
 }
 
 function notRecursive({ name }: VolumeMount, inner: string): string {
-  return `volume "${name}" requested recursive read-only mode, but ${inner} is a mount of its own and would be writable: use Docker 25 or newer on Linux 5.12 or newer, mount a directory without mounts in it, or set recursiveReadOnly to IfPossible`;
+  return `volume "${name}" requested recursive read-only mode, but ${inner} is a mount of its own and would be writable: use Docker 25 or containerd 2.0 on Linux 5.12 or newer, mount a directory without mounts in it, or set recursiveReadOnly to IfPossible`;
 }
 
 /** subPath, or the expanded subPathExpr; undefined if the whole volume is mounted. */

@@ -12,6 +12,7 @@ import {
   containersOf,
   containersText,
   distinct,
+  exceptInUserNamespace,
   type Finding,
   type PodLike,
   plural,
@@ -68,7 +69,14 @@ export const BASELINE_CHECKS: readonly Check[] = [
   { id: 'hostPorts', level: 'baseline', versions: [[0, hostPorts]] },
   { id: 'hostProbesAndHostLifecycle', level: 'baseline', versions: [[34, hostProbes]] },
   { id: 'privileged', level: 'baseline', versions: [[0, privileged]] },
-  { id: 'procMount', level: 'baseline', versions: [[0, procMount]] },
+  {
+    id: 'procMount',
+    level: 'baseline',
+    versions: [
+      [0, procMount],
+      [35, exceptInUserNamespace(procMount)],
+    ],
+  },
   {
     id: 'seLinuxOptions',
     level: 'baseline',
@@ -199,7 +207,7 @@ function privileged(pod: PodLike): Finding | undefined {
   return { reason: 'privileged', detail };
 }
 
-function procMount(pod: PodLike): Finding | undefined {
+export function procMount(pod: PodLike): Finding | undefined {
   const isBad = (mount: string | undefined) => mount !== undefined && mount !== 'Default';
   const names = badContainers(pod, ({ securityContext }) => isBad(securityContext?.procMount));
   if (names.length === 0) return undefined;

@@ -28,6 +28,12 @@ export type Check = {
   readonly versions: readonly (readonly [number, (pod: PodLike) => Finding | undefined])[];
 };
 
+/** Since Kubernetes 1.35 some checks spare a pod with a user namespace, whose root is not the node's. */
+export function exceptInUserNamespace(check: (pod: PodLike) => Finding | undefined) {
+  return (pod: PodLike): Finding | undefined =>
+    pod.spec.hostUsers === false ? undefined : check(pod);
+}
+
 /** All containers of a pod, in the order of messages. */
 export function containersOf({ spec }: PodLike): readonly Container[] {
   const { initContainers = [], containers, ephemeralContainers = [] } = spec;

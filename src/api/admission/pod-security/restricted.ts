@@ -1,12 +1,13 @@
 /** The checks of the restricted level: pod hardening. */
 
 import type { Container, Volume } from '../../../resources/generated/kinds.ts';
-import { seccomp } from './baseline.ts';
+import { procMount, seccomp } from './baseline.ts';
 import {
   badContainers,
   type Check,
   containersText,
   distinct,
+  exceptInUserNamespace,
   type Finding,
   type PodLike,
   plural,
@@ -48,13 +49,33 @@ export const RESTRICTED_CHECKS: readonly Check[] = [
     ],
   },
   {
+    id: 'procMount_restricted',
+    level: 'restricted',
+    overrides: ['procMount'],
+    versions: [[35, procMount]],
+  },
+  {
     id: 'restrictedVolumes',
     level: 'restricted',
     overrides: ['hostPathVolumes'],
     versions: [[0, volumes]],
   },
-  { id: 'runAsNonRoot', level: 'restricted', versions: [[0, runAsNonRoot]] },
-  { id: 'runAsUser', level: 'restricted', versions: [[23, runAsUser]] },
+  {
+    id: 'runAsNonRoot',
+    level: 'restricted',
+    versions: [
+      [0, runAsNonRoot],
+      [35, exceptInUserNamespace(runAsNonRoot)],
+    ],
+  },
+  {
+    id: 'runAsUser',
+    level: 'restricted',
+    versions: [
+      [23, runAsUser],
+      [35, exceptInUserNamespace(runAsUser)],
+    ],
+  },
   {
     id: 'seccompProfile_restricted',
     level: 'restricted',

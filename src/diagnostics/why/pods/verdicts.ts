@@ -62,6 +62,7 @@ function* runFilters(info: PodInfo, world: World): Steps<readonly Verdict[]> {
     nodes: () => nodes,
     zones: snapshot.zones,
     services: (namespace) => client.informer('Service').list(namespace),
+    runtimeHandler: (name) => client.informer('RuntimeClass').get({ name })?.handler,
     namespaceLabels: (name) => client.informer('Namespace').get({ name })?.metadata.labels ?? {},
     storage: storageOf(world),
   };

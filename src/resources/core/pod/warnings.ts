@@ -27,9 +27,6 @@ const REPLACED_ANNOTATIONS: readonly (readonly [start: string, since: string, fi
   ['security.alpha.kubernetes.io/unsafe-sysctls', 'non-functional in v1.11+', 'sysctls'],
 ];
 
-const NO_USERS =
-  'nodes have no user namespaces for pods, and will not start one that asks for its own; leave the field out';
-
 /** Warnings about a pod or pod template. `at`: the path of a template; empty for a pod. */
 export function podWarnings(pod: Partial<PodTemplateSpec> | undefined, at = ''): string[] {
   const { metadata, spec } = pod ?? {};
@@ -50,7 +47,6 @@ export function podWarnings(pod: Partial<PodTemplateSpec> | undefined, at = ''):
     ),
     ...volumeWarnings(spec.volumes ?? [], `${field}.volumes`),
     ...secretWarnings(spec.imagePullSecrets ?? [], `${field}.imagePullSecrets`),
-    ...(spec.hostUsers === false ? [`${field}.hostUsers: ${NO_USERS}`] : []),
     ...(grace < 0 ? [`${field}.terminationGracePeriodSeconds: ${why}`] : []),
     ...(['initContainers', 'containers'] as const).flatMap((name) =>
       (spec[name] ?? []).flatMap((container, index) =>

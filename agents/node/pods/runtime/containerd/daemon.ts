@@ -97,6 +97,7 @@ export async function readInfo(cri: Cri, signal: AbortSignal): Promise<RuntimeIn
     handlers: ['', ...Object.keys(settings.containerd?.runtimes ?? {}).sort()],
     recursiveReadOnly: handlersWith('recursiveReadOnlyMounts'),
     userNamespaces: handlersWith('userNamespaces'),
+    lacksStrictGroups: !status.features?.supplementalGroupsPolicy,
   };
 }
 

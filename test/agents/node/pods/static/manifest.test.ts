@@ -161,9 +161,9 @@ t.test('manifest: an unknown field is named with the one that was meant', async 
 });
 
 t.test('manifest: fields without effect are named as the API names them', async (t) => {
-  const fields = 'spec:\n  hostUsers: false\n  securityContext: {seLinuxChangePolicy: MountOption}';
+  const fields = 'spec:\n  securityContext: {seLinuxChangePolicy: MountOption}';
   t.match(readManifest(YAML.replace('spec:', fields), source), {
-    fieldWarnings: [/^spec.securityContext.seLinuxChangePolicy: /, /^spec.hostUsers: /],
+    fieldWarnings: [/^spec.securityContext.seLinuxChangePolicy: /],
   });
   const plain = readManifest(YAML, { ...source, nodeName: 'a.example.com' });
   t.same(plain.kind === 'pod' && plain.fieldWarnings, []);
