@@ -65,7 +65,14 @@ async function runInLab(request: RunRequest, signal: AbortSignal): Promise<Suite
     );
   }
   try {
-    const kubeconfig = await labUp({ name: lab, nodes: 2, workers: 1, flags: NODE_FLAGS, report });
+    const kubeconfig = await labUp({
+      ...request.daemons,
+      name: lab,
+      nodes: 2,
+      workers: 1,
+      flags: NODE_FLAGS,
+      report,
+    });
     for (const archive of request.images) await labLoadImage(lab, archive, report);
     const cluster = await LabCluster.open(lab);
     const directory = await mkdtemp(join(tmpdir(), `skein-${lab}-`));

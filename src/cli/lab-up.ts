@@ -1,8 +1,9 @@
 /** The flags that describe a lab, which `skein lab up` and `scripts/up` share. */
 
 import { type Command, InvalidArgumentError } from 'commander';
+import type { RuntimeName } from '../../agents/node/pods/ports.ts';
 import type { FurtherCluster } from '../lab/cluster-plan.ts';
-import type { RuntimeChoice } from '../lab/host-runtime.ts';
+import type { OciRuntimeChoice, PerHost } from '../lab/host-runtime.ts';
 import type { LabUpOptions } from '../lab/lifecycle.ts';
 import { type LabFamilies, NAT_KINDS, type NatKind } from '../lab/plan.ts';
 import { SkeinError } from '../lib/errors.ts';
@@ -15,7 +16,9 @@ export type UpFlags = {
   flag?: string[];
   program?: string;
   stockDocker?: boolean;
-  runtime?: RuntimeChoice;
+  runtime?: PerHost<RuntimeName>;
+  containerd?: PerHost<string>;
+  ociRuntime?: OciRuntimeChoice;
   dockerd?: Record<string, string>;
   containerdStore?: string[];
   faults?: boolean;
@@ -64,11 +67,21 @@ export function withUpFlags(command: Command): Command {
       oneOf(...NAT_KINDS),
     )
     .option('--program <path>', 'the `skein` that the hosts run (default: this one)', executable)
+    .option(
+      '--runtime <[host=]name...>',
+      'docker (the default) or containerd, for all hosts or for one, e.g. node3=containerd (repeatable)',
+      hostRuntime,
+    )
+    .option(
+      '--containerd <[host=]path...>',
+      "another containerd than the machine's, for hosts that run containerd",
+      hostContainerd,
+    )
     .option('--dockerd <host=path...>', "another dockerd than the machine's", hostDockerd)
     .option('--containerd-store <host...>', 'use the containerd image store (Docker 28 or newer)')
     .option(
-      '--runtime <name>',
-      "Docker's default runtime: crun, runc, or auto (the default: crun where it works)",
+      '--oci-runtime <name>',
+      'what starts the containers: crun, runc, or auto (the default: crun where it works)',
       oneOf('auto', 'crun', 'runc'),
     )
     .option('--stock-docker', 'run Docker as Debian installs it: with its bridge and firewall')
@@ -81,7 +94,7 @@ export function withUpFlags(command: Command): Command {
 /** Returns the options of `labUp`. Throws config-invalid for a flag that would have no effect. */
 export function upOptionsOf(flags: UpFlags): Omit<LabUpOptions, 'report'> {
   const { name, nodes, workers, flag, program, faults, ipFamilies, ...rest } = flags;
-  const { nat, natKind: kind, witness = false, witnessFlag, cluster, ...docker } = rest;
+  const { nat, natKind: kind, witness = false, witnessFlag, cluster, ...daemons } = rest;
   if (witnessFlag && !witness) {
     throw new SkeinError('config-invalid', '--witness-flag: add --witness too');
   }
@@ -95,10 +108,12 @@ export function upOptionsOf(flags: UpFlags): Omit<LabUpOptions, 'report'> {
     witness,
     witnessFlags: witnessFlag,
     program,
-    docker: docker.stockDocker ? 'stock' : 'bare',
-    runtime: docker.runtime,
-    dockerds: docker.dockerd,
-    containerdStores: docker.containerdStore,
+    docker: daemons.stockDocker ? 'stock' : 'bare',
+    runtimes: daemons.runtime,
+    containerds: daemons.containerd,
+    ociRuntime: daemons.ociRuntime,
+    dockerds: daemons.dockerd,
+    containerdStores: daemons.containerdStore,
     ipFamilies,
     nats: nat?.map((hosts) => ({ hosts: hosts.split(','), kind })),
     clusters: cluster,
@@ -115,6 +130,22 @@ export function ignoredVariables(environment: NodeJS.ProcessEnv): string[] {
   return SETTING_KEYS.filter((key) => environment[variableOf(key)]).map(
     (key) =>
       `warning: the nodes of a lab ignore ${variableOf(key)}; to set it for them, use --flag=${flagOf(key)}=<value>`,
+  );
+}
+
+function hostRuntime(text: string, others: PerHost<RuntimeName> = {}): PerHost<RuntimeName> {
+  const [, host = 'all', name] = /^(?:(\w+)=)?(.*)$/.exec(text) ?? [];
+  if (name === 'docker' || name === 'containerd') return { ...others, [host]: name };
+  throw new InvalidArgumentError(
+    'Expected docker or containerd, or a host too, as in node3=containerd. For crun and runc, use --oci-runtime.',
+  );
+}
+
+function hostContainerd(text: string, others: PerHost<string> = {}): PerHost<string> {
+  const [, host = 'all', path] = /^(?:(\w+)=)?(.*\/containerd)$/.exec(text) ?? [];
+  if (path) return { ...others, [host]: executable(path) };
+  throw new InvalidArgumentError(
+    'Expected a path, as in /opt/bin/containerd, or a host too, as in node3=/opt/bin/containerd.',
   );
 }
 

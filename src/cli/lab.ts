@@ -3,7 +3,7 @@
 import { spawn } from 'node:child_process';
 import type { Command } from 'commander';
 import { DISK_CONDITIONS, describeDisk, parseDiskCondition } from '../lab/disk-condition.ts';
-import { describeRuntimes } from '../lab/host-runtime.ts';
+import { describeRuntimes, RUNTIMES } from '../lab/host-runtime.ts';
 import type { LabStatus } from '../lab/index.ts';
 import { SkeinError } from '../lib/errors.ts';
 import { executable, outputOption, percent, seconds, wholeNumber } from './arguments.ts';
@@ -24,7 +24,7 @@ export function addLabCommands(program: Command): void {
   const lab = program
     .command('lab')
     .description(
-      'run a test cluster on one machine and inject faults; each host is a network namespace with its own Docker',
+      'run a test cluster on one machine and inject faults; each host is a network namespace with its own container runtime',
     )
     .addHelpText(
       'after',
@@ -47,7 +47,7 @@ function needRoot(): void {
   if (process.getuid?.() === 0) return;
   throw new SkeinError(
     'prerequisite-missing',
-    'skein lab needs root, for namespaces, mounts and Docker daemons of its own; run it with sudo',
+    'skein lab needs root, for namespaces, mounts and container runtimes of its own; run it with sudo',
   );
 }
 
@@ -77,7 +77,11 @@ function addLifeCommands(lab: Command): void {
       const status = await (await load()).labStatus(name);
       say(output === 'json' ? JSON.stringify(status, null, 2) : describeLab(status));
     });
-  sub(lab, 'start <host>', 'start whatever is stopped on a host: the host itself, Docker, Skein')
+  sub(
+    lab,
+    'start <host>',
+    'start whatever is stopped on a host: the host itself, its runtime, Skein',
+  )
     .option('--flag <flag...>', 'further flags for this start of `skein up`')
     .option('--program <path>', 'the `skein` that this host runs from now on', executable)
     .action(
@@ -97,21 +101,24 @@ function addLifeCommands(lab: Command): void {
 /** Formats `skein lab status`. */
 export function describeLab(status: LabStatus): string {
   const state = (up: boolean) => (up ? 'up' : 'down');
-  const rows = status.hosts.map(({ host, address, up, dockerd, skein, status: node, site }) => [
-    host,
-    address,
-    state(up),
-    host === 'witness' ? undefined : state(dockerd),
-    state(skein),
-    node?.role ?? (site && (site.state === 'running' ? 'witness' : site.state)),
-    (node ?? site)?.term,
-    node?.revision,
-    node?.leader?.node,
-  ]);
-  const header = ['HOST', 'ADDRESS', 'MACHINE', 'DOCKER', 'SKEIN'];
+  const rows = status.hosts.map(
+    ({ host, address, up, dockerd, containerd, skein, status: node, site }) => [
+      host,
+      address,
+      state(up),
+      host === 'witness' ? undefined : state(containerd ?? dockerd),
+      state(skein),
+      node?.role ?? (site && (site.state === 'running' ? 'witness' : site.state)),
+      (node ?? site)?.term,
+      node?.revision,
+      node?.leader?.node,
+    ],
+  );
+  const hasContainerd = status.hosts.some(({ runtime }) => runtime === 'containerd');
+  const header = ['HOST', 'ADDRESS', 'MACHINE', hasContainerd ? 'RUNTIME' : 'DOCKER', 'SKEIN'];
   return [
     formatTable([...header, 'ROLE', 'TERM', 'REVISION', 'LEADER'], rows),
-    ...describeRuntimes(status.runtimes),
+    ...describeRuntimes(status.hosts, status.ociRuntimes),
     ...status.hosts.flatMap(describeNat),
     ...status.cuts.map(([a, b]) => `cut: ${a} - ${b}`),
     ...status.oneWayCuts.map(([from, to]) => `cut: ${from} > ${to}, one way`),
@@ -143,12 +150,13 @@ function describeHollow({ nodes, zones, cut, off }: NonNullable<LabStatus['hollo
 /** Formats the faults of a host's disk, clock, port and processes, one line each. */
 function describeFaults({
   host,
+  runtime = 'docker',
   faults,
   mtu,
   processFaults,
 }: LabStatus['hosts'][number]): string[] {
   const { disk, clockOffsetMs } = faults;
-  const { isPaused, isStalled, isOutOfDescriptors, cpuPercent, isDockerPaused } = processFaults;
+  const { isPaused, isStalled, isOutOfDescriptors, cpuPercent, isRuntimePaused } = processFaults;
   const calls = describeDisk(disk);
   const way = clockOffsetMs > 0 ? 'ahead' : 'behind';
   return [
@@ -156,7 +164,7 @@ function describeFaults({
     ...(clockOffsetMs === 0 ? [] : [`clock: ${host}: ${Math.abs(clockOffsetMs)} ms ${way}`]),
     ...(mtu === undefined ? [] : [`mtu: ${host}: packets of more than ${mtu} bytes are lost`]),
     ...(isPaused ? [`pause: ${host}: Skein`] : []),
-    ...(isDockerPaused ? [`pause: ${host}: Docker`] : []),
+    ...(isRuntimePaused ? [`pause: ${host}: ${RUNTIMES[runtime].title}`] : []),
     ...(isStalled ? [`stall: ${host}: the main thread is stuck`] : []),
     ...(cpuPercent === undefined ? [] : [`cpu: ${host}: ${cpuPercent} % of a core`]),
     ...(isOutOfDescriptors ? [`descriptors: ${host}: none is free`] : []),
@@ -220,11 +228,11 @@ function addFaultCommands(lab: Command): void {
 /** Faults of a process, a disk, a clock. */
 function addHostFaultCommands(lab: Command): void {
   sub(lab, 'pause <host|leader>', "freeze a host's Skein process (SIGSTOP); prints the host's name")
-    .option('--docker', 'freeze its Docker daemon instead; the containers keep running')
-    .action(async (host: string, { name, docker }: Named & { docker?: boolean }) => {
-      say(await (await load()).labPause(name, host, docker ? 'dockerd' : 'skein'));
+    .option('--runtime', 'freeze its dockerd or containerd instead; the containers keep running')
+    .action(async (host: string, { name, runtime }: Named & { runtime?: boolean }) => {
+      say(await (await load()).labPause(name, host, runtime ? 'runtime' : 'skein'));
     });
-  sub(lab, 'resume <host>', "resume a host's paused Skein process and Docker daemon").action(
+  sub(lab, 'resume <host>', "resume a host's paused Skein process and container runtime").action(
     async (host: string, { name }: Named) => {
       await (await load()).labResume(name, host);
     },

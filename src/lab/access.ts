@@ -2,14 +2,15 @@
 
 import { createReadStream } from 'node:fs';
 import { readFile } from 'node:fs/promises';
-import { text } from 'node:stream/consumers';
 import { isAlive } from '../faults/signals.ts';
-import { SkeinError } from '../lib/errors.ts';
+import { messageOf, SkeinError } from '../lib/errors.ts';
 import type { StallFacts } from '../lib/event-loop/loop-watch.ts';
 import { exists } from '../lib/missing-files.ts';
 import { onlyCluster } from './cluster-plan.ts';
-import { execInHost, pathInHost } from './host.ts';
+import { loadIntoContainerd } from './containerd.ts';
+import { execInHost } from './host.ts';
 import { hostOf, nodesOf } from './plan.ts';
+import { endpointOf } from './runtime-daemon.ts';
 import { nameFlag, openLab, type Report } from './session.ts';
 import { planOf, readState } from './state.ts';
 
@@ -60,13 +61,14 @@ export async function labLoadImage(
   { cluster }: { readonly cluster?: string | undefined } = {},
 ): Promise<void> {
   const lab = await openLab(name);
-  const { default: Docker } = await import('dockerode');
-  const { dockerAt } = await import('../lib/docker-client.ts');
+  const { loadIntoDocker, saveFromUsersDocker } = await import(
+    '../../agents/node/pods/runtime/outside-access.ts'
+  );
   const isFile = await exists(source);
-  const open = async (): Promise<NodeJS.ReadableStream> => {
+  const open = async (): Promise<AsyncIterable<Uint8Array>> => {
     if (isFile) return createReadStream(source);
     try {
-      return await new Docker().getImage(source).get();
+      return await saveFromUsersDocker(source);
     } catch (cause) {
       throw new SkeinError(
         'config-invalid',
@@ -79,10 +81,15 @@ export async function labLoadImage(
     nodesOf(cluster === undefined ? lab.plan : onlyCluster(lab.plan, cluster)).map(async (host) => {
       const { init } = lab.processesOf(host);
       if (!init || !(await isAlive(init))) return;
-      const docker = dockerAt(pathInHost(init, '/run/docker.sock'));
-      const answer = await text(await docker.loadImage(await open()));
-      const failed = /"error":"([^"]*)"/.exec(answer);
-      if (failed) throw new SkeinError('runtime-failed', `loading ${source}: ${failed[1]}`);
+      const { name: runtime, socketPath } = endpointOf(lab.state, host.name, init);
+      const archive = await open();
+      const loading =
+        runtime === 'docker'
+          ? loadIntoDocker(socketPath, archive, new AbortController().signal)
+          : loadIntoContainerd(host, init, archive);
+      await loading.catch((cause: unknown) => {
+        throw new SkeinError('runtime-failed', `loading ${source}: ${messageOf(cause)}`, { cause });
+      });
       report(`${source} is on ${host.name}`);
     }),
   );

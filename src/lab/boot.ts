@@ -1,4 +1,4 @@
-/** Starts the parts of a host that do not run: its process 1, its Docker and its Skein. */
+/** Starts the parts of a host that do not run: its process 1, its runtime and its Skein. */
 
 import { awaitProgress } from '../control/await-progress.ts';
 import { DEFAULT_DATA_DIR } from '../control/client.ts';
@@ -8,19 +8,20 @@ import { SkeinError } from '../lib/errors.ts';
 import { exists } from '../lib/missing-files.ts';
 import { onlyCluster } from './cluster-plan.ts';
 import { ensureDataDisk } from './data-disk.ts';
-import { ensureDockerd } from './dockerd.ts';
 import { cgroupOf, startInit, waitForInit } from './host.ts';
 import { shimEnvironment } from './host-faults.ts';
+import { RUNTIMES, runtimeOf } from './host-runtime.ts';
 import { endOf } from './launch.ts';
 import { advertisedAddresses } from './nat-plan.ts';
 import type { HostPlan } from './plan.ts';
 import { connectPowerSwitch } from './power-switch.ts';
 import { checkVisible, type StartExtras, startSkein } from './programs.ts';
+import { ensureRuntime } from './runtime-daemon.ts';
 import type { LabSession } from './session.ts';
 import { statusOf } from './status.ts';
 import { newToken } from './tokens.ts';
 
-/** Starts the host and its dockerd unless they run. */
+/** Starts the host and its container runtime unless they run. */
 export async function bootHost(lab: LabSession, host: HostPlan): Promise<void> {
   await lab.look(host);
   const isOff = !(await isAlive(lab.processesOf(host).init));
@@ -30,7 +31,7 @@ export async function bootHost(lab: LabSession, host: HostPlan): Promise<void> {
   await waitForInit(host, init);
   if (host.isWitness) return;
   if (isOff) await connectPowerSwitch(lab.plan, host, init);
-  await ensureDockerd(lab, host);
+  await ensureRuntime(lab, host);
 }
 
 /** True once the host has been part of a cluster: then `skein up` suffices to start it. */
@@ -72,6 +73,9 @@ async function skeinArguments(lab: LabSession, host: HostPlan): Promise<string[]
     `--advertise-address=${advertisedAddresses(host).join(',')}`,
     `--cgroup-root=${cgroupOf(lab.plan, host)}`,
   ];
+  if (runtimeOf(lab.state, host.name) === 'containerd') {
+    own.push(`--container-runtime-endpoint=unix://${RUNTIMES.containerd.socket}`);
+  }
   const flags = [...own, ...lab.state.flags];
   if ((await hasJoined(host)) || (await createsCluster(lab, host))) return ['up', ...flags];
   return ['join', await newToken(lab, host), ...flags];

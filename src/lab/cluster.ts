@@ -4,9 +4,11 @@
  */
 
 import { type ChildProcess, spawn } from 'node:child_process';
+import type { ContainerSummary, RuntimeName } from '../../agents/node/pods/ports.ts';
 import { type ControlRequest, callControl } from '../control/client.ts';
 import type { NodeStatusReport } from '../control/types.ts';
 import type { SiteReport } from '../control/witness-types.ts';
+import type { ProcessId } from '../faults/signals.ts';
 import { SkeinError } from '../lib/errors.ts';
 import type { IpFamily } from '../lib/ip.ts';
 import { runCommand } from '../lib/linux/command.ts';
@@ -29,10 +31,12 @@ import {
 import { enterHost } from './host.ts';
 import { labBoot, labNatKind, labReaddress, labStart, labStop } from './host-commands.ts';
 import { readFaults } from './host-faults.ts';
+import { runtimeOf } from './host-runtime.ts';
 import { labCut, labDelay, labIsolate } from './link-faults.ts';
 import { type HostPlan, hostOf, type LabPlan, nodesOf, spareAddress } from './plan.ts';
+import { endpointOf } from './runtime-daemon.ts';
 import { controlSocketOf } from './session.ts';
-import { loadLab } from './state.ts';
+import { type LabState, loadLab } from './state.ts';
 import { siteOf } from './status.ts';
 import { type LoggedTerm, readTerms } from './terms.ts';
 import { waitUntil } from './wait.ts';
@@ -175,7 +179,7 @@ export class LabCluster {
     return labStop(this.name, host);
   }
 
-  /** Starts a host and its Docker, but not Skein. */
+  /** Starts a host and its container runtime, but not Skein. */
   bootHost(host: string): Promise<void> {
     return labBoot(this.name, host);
   }
@@ -191,9 +195,9 @@ export class LabCluster {
     else await labResume(this.name, host);
   }
 
-  /** Pauses a host's Docker daemon. Its containers keep running. */
-  async hangDocker(host: string): Promise<void> {
-    await labPause(this.name, host, 'dockerd');
+  /** Pauses a host's dockerd or containerd. Its containers keep running. */
+  async hangRuntime(host: string): Promise<void> {
+    await labPause(this.name, host, 'runtime');
   }
 
   /** Stops the main thread of a host's Skein process, while the other threads run. */
@@ -307,12 +311,24 @@ export class LabCluster {
 
   /** Returns ids and start times of a host's containers, to check that they were not restarted. */
   async containers(host: string): Promise<readonly string[]> {
-    const format = '{{.ID}} {{.CreatedAt}}';
-    const text = await this.onHost(host, ['docker', 'ps', '--no-trunc', '--format', format]);
-    return text
-      .split('\n')
-      .filter((line) => line !== '')
-      .sort();
+    const running = await this.runningContainers(host);
+    return running.map(({ id, createdAtMs }) => `${id} ${createdAtMs}`).sort();
+  }
+
+  /** Asks a host's runtime for the running containers and sandboxes of its pods. */
+  async runningContainers(
+    host: string,
+    deadlineMs = DEADLINE_MS,
+  ): Promise<readonly ContainerSummary[]> {
+    const { runningContainers } = await import('../../agents/node/pods/runtime/outside-access.ts');
+    const { state } = await loadLab(this.name);
+    const endpoint = endpointOf(state, host, initOf(state, host));
+    return runningContainers(endpoint, AbortSignal.timeout(deadlineMs));
+  }
+
+  /** Returns the container runtime of a host. */
+  async runtime(host: string): Promise<RuntimeName> {
+    return runtimeOf((await loadLab(this.name)).state, host);
   }
 
   get #ownPlan(): LabPlan {
@@ -331,10 +347,14 @@ export class LabCluster {
 
   async #enterCommand(host: string): Promise<string[]> {
     const { state } = await loadLab(this.name);
-    const init = state.hosts[host]?.init;
-    if (!init) throw new SkeinError('config-invalid', `host ${host} is down`);
-    return enterHost(init);
+    return enterHost(initOf(state, host));
   }
+}
+
+function initOf(state: LabState, host: string): ProcessId {
+  const init = state.hosts[host]?.init;
+  if (init) return init;
+  throw new SkeinError('config-invalid', `host ${host} is down`);
 }
 
 /** Collects a program's output until it exits; kills it at the deadline. */

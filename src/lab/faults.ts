@@ -19,6 +19,7 @@ import { type DiskCondition, diskFaultsOf } from './disk-condition.ts';
 import { setHollowFaults } from './hollow-faults.ts';
 import { killHost, limitedCgroupOf, removeCgroups } from './host.ts';
 import { readFaults, writeFaults } from './host-faults.ts';
+import { daemonOf } from './host-runtime.ts';
 import { healLinks, setMtu } from './link-faults.ts';
 import { removeHostLink, unplug } from './network.ts';
 import { type HostPlan, hostOf, type LabPlan } from './plan.ts';
@@ -40,7 +41,7 @@ export type LabKillOptions = {
 export type LabKilled = { readonly host: string; readonly lost?: LossCount | undefined };
 
 /** A process of a host that a fault can hit. */
-type Role = 'skein' | 'dockerd';
+type Role = 'skein' | 'runtime';
 
 /**
  * Kills the Skein process of a host with SIGKILL, or cuts its power: everything on it ends, and in
@@ -67,7 +68,7 @@ export async function labKill(options: LabKillOptions): Promise<LabKilled> {
 }
 
 /**
- * Pauses a host's Skein process, as an overloaded machine would, or its Docker daemon, until
+ * Pauses a host's Skein process, as an overloaded machine would, or its container runtime, until
  * labResume. Returns the host's name.
  */
 export function labPause(name: string, hostName: string, role: Role = 'skein'): Promise<string> {
@@ -77,9 +78,9 @@ export function labPause(name: string, hostName: string, role: Role = 'skein'): 
 /** Resumes the paused processes of a host; does nothing to running ones. */
 export async function labResume(name: string, hostName: string): Promise<void> {
   await onLab(name, async (lab) => {
-    const { skein, dockerd } = lab.processesOf(hostOf(lab.plan, hostName));
+    const { skein, dockerd, containerd } = lab.processesOf(hostOf(lab.plan, hostName));
     await resumeProcess(skein);
-    await resumeProcess(dockerd);
+    await resumeProcess(containerd ?? dockerd);
   });
 }
 
@@ -155,13 +156,14 @@ function onProcess(
 ): Promise<string> {
   return onLab(name, async (lab) => {
     const host = await namedHost(lab, hostName);
-    if (role === 'dockerd' && host.isWitness) {
-      throw new SkeinError('config-invalid', 'the witness has no Docker; name a node');
+    if (role === 'runtime' && host.isWitness) {
+      throw new SkeinError('config-invalid', 'the witness has no container runtime; name a node');
     }
-    const id = lab.processesOf(host)[role];
+    const program = role === 'runtime' ? daemonOf(lab.state, host.name) : role;
+    const id = lab.processesOf(host)[program];
     if (!id || !(await isAlive(id))) {
       const remedy = `start it with: skein lab start ${host.name}${nameFlag(name)}`;
-      throw new SkeinError('config-invalid', `${role} does not run on ${host.name}; ${remedy}`);
+      throw new SkeinError('config-invalid', `${program} does not run on ${host.name}; ${remedy}`);
     }
     await act(id, host, lab.plan);
     return host.name;

@@ -19,6 +19,8 @@ type Found = ProcessId & {
 const HOST_LEVELS = 2;
 const END_DEADLINE_MS = 10_000;
 const DOCKERD = /^dockerd( |$)/;
+/** The containerd that a dockerd starts has arguments. */
+const CONTAINERD = /^(\S*\/)?containerd ?$/;
 /** `skein join` changes its title, to hide the token. */
 const SKEIN = /\/(cli\/main\.ts|cli-main\.js) (up|join) |^skein join /;
 
@@ -48,15 +50,21 @@ async function describe(pid: number): Promise<Found | undefined> {
   return { ...id, levels: pids.length, innerPid: Number(pids.at(-1)), command };
 }
 
-/** Finds the processes of a host that a lab's state records: its init, dockerd and Skein. */
+/** Finds the processes of a host that a lab's state records: its init, runtime and Skein. */
 export async function findHostProcesses(netns: string): Promise<HostProcesses> {
   const own = (await processesIn(netns)).filter(({ levels }) => levels === HOST_LEVELS);
   const idOf = (found: Found | undefined): ProcessId | undefined =>
     found && { pid: found.pid, startTime: found.startTime };
   const init = idOf(own.find(({ innerPid }) => innerPid === 1));
   const dockerd = idOf(own.find(({ command }) => DOCKERD.test(command)));
+  const containerd = idOf(own.find(({ command }) => CONTAINERD.test(command)));
   const skein = idOf(own.find(({ command }) => SKEIN.test(command)));
-  return { ...(init && { init }), ...(dockerd && { dockerd }), ...(skein && { skein }) };
+  return {
+    ...(init && { init }),
+    ...(dockerd && { dockerd }),
+    ...(containerd && { containerd }),
+    ...(skein && { skein }),
+  };
 }
 
 /**

@@ -6,6 +6,7 @@
  */
 
 import { spawn } from 'node:child_process';
+import { existsSync } from 'node:fs';
 import { mkdir, readFile, rmdir, writeFile } from 'node:fs/promises';
 import { constants } from 'node:os';
 import { POWER_SWITCH } from '../faults/node/whole-machine.ts';
@@ -13,7 +14,7 @@ import { type ProcessId, signalProcess, waitGone } from '../faults/signals.ts';
 import { SkeinError } from '../lib/errors.ts';
 import { runCommand } from '../lib/linux/command.ts';
 import { shellQuote } from '../lib/shell-quote.ts';
-import { commandEnvironment } from './environment.ts';
+import { commandEnvironment, daemonEnvironment } from './environment.ts';
 import { endAllIn, processesIn } from './host-processes.ts';
 import { rootScript } from './host-root.ts';
 import { childOf, launch, START_DEADLINE_MS, waitFor } from './launch.ts';
@@ -24,6 +25,9 @@ import { waitUntil } from './wait.ts';
 
 /** A shell's exit code for a program killed by a signal is this plus the signal's number. */
 const SIGNAL_EXIT_BASE = 128;
+
+/** On a host with containerd, this folder of links to its programs comes first on the PATH. */
+export const HOST_PROGRAMS = '/run/lab-programs';
 
 /** The namespaces that process 1 creates, as flags of unshare and nsenter. */
 const NAMESPACES = ['--mount', '--pid', '--uts', '--ipc'];
@@ -44,6 +48,10 @@ function initScript(host: HostPlan, machine: MachineFiles): string {
 /** Returns the arguments of nsenter that precede a command on a host. */
 export function enterHost(init: ProcessId, inherited = process.env): string[] {
   const environment = ['env', ...commandEnvironment(inherited)];
+  if (existsSync(pathInHost(init, HOST_PROGRAMS))) {
+    const path = inherited['PATH'] ?? daemonEnvironment(process.env)['PATH'];
+    environment.push(`PATH=${HOST_PROGRAMS}:${path}`);
+  }
   return ['-t', String(init.pid), '--net', ...NAMESPACES, '--', ...environment];
 }
 

@@ -107,7 +107,10 @@ export type Waiting = {
 /**
  * Waits until `ready` returns true; rejects early, with the end of the log, when the process exits.
  */
-export async function waitFor(waiting: Waiting, ready: () => Promise<boolean>): Promise<void> {
+export async function waitFor(
+  waiting: Waiting,
+  ready: (signal: AbortSignal) => Promise<boolean>,
+): Promise<void> {
   const { what, logFile, process, deadlineMs = START_DEADLINE_MS } = waiting;
   const deadline = performance.now() + deadlineMs;
   const probe = { what, clock: systemClock, deadlineMs: deadlineMs * PROBE_SHARE };

@@ -13,11 +13,20 @@ import {
   MAIN_CLUSTER,
   onlyCluster,
 } from './cluster-plan.ts';
+import { findContainerd } from './containerd.ts';
 import { releaseDataDisk } from './data-disk.ts';
 import { killHost, removeCgroups } from './host.ts';
 import { buildShim } from './host-faults.ts';
 import { endAllIn } from './host-processes.ts';
-import { describeRuntimes, type RuntimeChoice } from './host-runtime.ts';
+import {
+  containerdHosts,
+  describeRuntimes,
+  type OciRuntimeChoice,
+  RUNTIMES,
+  runtimeOf,
+  valueFor,
+  type WantedDaemons,
+} from './host-runtime.ts';
 import { writeKubeconfig } from './kubeconfig.ts';
 import { endFaults, restoreFaults } from './link-faults.ts';
 import type { NatSite } from './nat-plan.ts';
@@ -28,7 +37,7 @@ import {
   removeHostLink,
   removeSwitch,
 } from './network.ts';
-import { type HostPlan, type LabFamilies, nodesOf } from './plan.ts';
+import { type HostPlan, LAB_NODES_MAX, type LabFamilies, nodesOf } from './plan.ts';
 import { checkRights, refuseLabElsewhere, vacateContainerCgroup } from './prerequisites.ts';
 import { LabSession, nameFlag, type Report } from './session.ts';
 import {
@@ -43,7 +52,7 @@ import {
 } from './state.ts';
 import { ensureWitness } from './witness.ts';
 
-export type LabUpOptions = LabDaemons & {
+export type LabUpOptions = WantedDaemons & {
   readonly name: string;
   readonly nodes: number;
   /** Further hosts, which join as untrusted workers. Default 0. */
@@ -57,7 +66,7 @@ export type LabUpOptions = LabDaemons & {
   /** Default bare. */
   readonly docker?: DockerSetup;
   /** Default auto, or that of the lab that exists. */
-  readonly runtime?: RuntimeChoice | undefined;
+  readonly ociRuntime?: OciRuntimeChoice | undefined;
   /** Enable faults of disks and clocks; needs a C compiler. Default false. */
   readonly faults?: boolean;
   /** Gives each host of a new lab a data disk of this size. Default: they share the machine's. */
@@ -101,6 +110,8 @@ export async function labUp(options: LabUpOptions): Promise<string> {
     throw new SkeinError('config-invalid', '--nodes: workers need at least one other node');
   }
   const nodes = options.nodes + workers;
+  // A larger number is refused with the lab's plan.
+  const hosts = Array.from({ length: Math.min(nodes, LAB_NODES_MAX) }, (_, at) => `node${at + 1}`);
   await checkRights();
   return withLabLock(name, async () => {
     const existing = await readState(name);
@@ -112,6 +123,7 @@ export async function labUp(options: LabUpOptions): Promise<string> {
       const other = had === ipFamilies ? size : `--ip-families ${had}`;
       throw existsOtherwise(name, `with ${other}`);
     }
+    if (existing) checkSameRuntimes(existing, options, hosts);
     if (existing) checkSameLayout(existing, options);
     else await refuseLabElsewhere(name);
     const wanted = {
@@ -119,8 +131,8 @@ export async function labUp(options: LabUpOptions): Promise<string> {
       workers,
       witness: options.witness === true,
       docker,
-      runtime: options.runtime ?? 'auto',
-      ...daemonsOf({ ...options, nodes }),
+      ociRuntime: options.ociRuntime ?? 'auto',
+      ...(!existing && (await daemonsOf(options, hosts))),
       faults,
       diskMib: options.diskMib,
       ipFamilies,
@@ -135,9 +147,13 @@ export async function labUp(options: LabUpOptions): Promise<string> {
     await ensureSwitch(lab.plan);
     for (const host of lab.plan.hosts) await ensureHostLink(lab.plan, host);
     await restoreFaults(lab);
-    report(nodes === 1 ? 'starting Docker' : `${nodes} hosts: starting Docker on each`);
+    const runtimes = hosts.map((host) => ({ host, runtime: runtimeOf(state, host) }));
+    const titles = [...new Set(runtimes.map(({ runtime }) => RUNTIMES[runtime].title))].join(
+      ' or ',
+    );
+    report(nodes === 1 ? `starting ${titles}` : `${nodes} hosts: starting ${titles} on each`);
     await Promise.all(lab.plan.hosts.map((host) => bootHost(lab, host)));
-    for (const line of describeRuntimes(lab.state.runtimes)) report(line);
+    for (const line of describeRuntimes(runtimes, lab.state.ociRuntimes)) report(line);
     await setProgram(lab, lab.plan.hosts, options.program);
     report('starting Skein');
     const starts = clustersOf(lab.plan).map((cluster) => startCluster(lab, cluster, options));
@@ -196,13 +212,36 @@ export async function labDown(name: string, report: Report): Promise<void> {
   });
 }
 
-/** Throws config-invalid if the options name a host that the lab will not have. */
-function daemonsOf({ nodes, dockerds = {}, containerdStores = [] }: LabUpOptions): LabDaemons {
-  for (const host of [...Object.keys(dockerds), ...containerdStores]) {
-    if (Number(/^node([1-9]\d*)$/.exec(host)?.[1]) <= nodes) continue;
-    throw new SkeinError('config-invalid', `the hosts are node1 to node${nodes}, not "${host}"`);
+/** Throws if the options do not fit the hosts, or if a containerd that they need is unusable. */
+async function daemonsOf(options: LabUpOptions, hosts: readonly string[]): Promise<LabDaemons> {
+  const { dockerds = {}, containerdStores = [] } = options;
+  const containerds: Record<string, string> = {};
+  for (const host of containerdHosts(options, hosts)) {
+    containerds[host] = await findContainerd(valueFor(options.containerds, host));
   }
-  return { dockerds, containerdStores };
+  return { dockerds, containerdStores, containerds };
+}
+
+/** Throws config-invalid unless the hosts of a lab have the runtimes asked for. */
+function checkSameRuntimes(had: LabState, options: LabUpOptions, hosts: readonly string[]): void {
+  const { name, runtimes, containerds } = options;
+  const current = Object.fromEntries(hosts.map((host) => [host, runtimeOf(had, host)]));
+  for (const host of hosts) {
+    if ((valueFor(runtimes, host) ?? current[host]) === current[host]) continue;
+    throw existsOtherwise(name, `with --runtime ${host}=${current[host]}`);
+  }
+  for (const host of containerdHosts(
+    { ...options, runtimes: { ...runtimes, ...current } },
+    hosts,
+  )) {
+    const path = valueFor(containerds, host);
+    if (path === undefined || path === had.containerds?.[host]) continue;
+    throw existsOtherwise(name, `with another containerd on ${host}`);
+  }
+  const { ociRuntime = 'runc' } = had;
+  if (options.ociRuntime && options.ociRuntime !== ociRuntime) {
+    throw existsOtherwise(name, `with --oci-runtime ${ociRuntime}`);
+  }
 }
 
 /** Throws config-invalid unless a lab has the witness, routers, clusters and Dockers asked for. */
@@ -216,10 +255,6 @@ function checkSameLayout(had: LabState, options: LabUpOptions): void {
   }
   if (clusters && describeClusters(had.clusters) !== describeClusters(clusters)) {
     throw existsOtherwise(name, `with ${describeClusters(had.clusters) || 'one cluster'}`);
-  }
-  const { runtime: hadRuntime = 'runc' } = had;
-  if (options.runtime && options.runtime !== hadRuntime) {
-    throw existsOtherwise(name, `with --runtime ${hadRuntime}`);
   }
   for (const [host, path] of Object.entries(dockerds)) {
     if (had.dockerds?.[host] !== path)

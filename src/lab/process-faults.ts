@@ -1,5 +1,5 @@
 /**
- * Faults that leave a host's Skein process or dockerd alive but unable to work. The kernel is the
+ * Faults that leave a host's Skein process or runtime alive but unable to work. The kernel is the
  * only record of these faults, so each fault ends with its process.
  */
 
@@ -22,7 +22,7 @@ export type ProcessFaults = {
   readonly isOutOfDescriptors: boolean;
   /** The share of one core to which Skein is limited. Default: no limit. */
   readonly cpuPercent?: number | undefined;
-  readonly isDockerPaused: boolean;
+  readonly isRuntimePaused: boolean;
 };
 
 const HOLDER = fileURLToPath(new URL('./thread-holder.ts', import.meta.url));
@@ -49,7 +49,7 @@ export function exhaustDescriptors(skein: ProcessId): Promise<void> {
 export async function healProcesses(
   plan: LabPlan,
   host: HostPlan,
-  { skein, dockerd }: HostProcesses,
+  { skein, dockerd, containerd }: HostProcesses,
 ): Promise<void> {
   await liftCpuLimit(limitedCgroupOf(plan, host));
   if (await isStalled(skein)) await endAllIn(host.netns, HOLDER);
@@ -57,21 +57,22 @@ export async function healProcesses(
   // Node.js raises its soft limit to the hard limit when it starts.
   if (skein && hard && soft === DESCRIPTORS_WHEN_EXHAUSTED) await setDescriptorLimit(skein, hard);
   await resumeProcess(skein);
-  await resumeProcess(dockerd);
+  await resumeProcess(containerd ?? dockerd);
 }
 
 /** Returns the current faults of a host's processes. */
 export async function observeProcessFaults(
   plan: LabPlan,
   host: HostPlan,
-  { skein, dockerd }: HostProcesses,
+  { skein, dockerd, containerd }: HostProcesses,
 ): Promise<ProcessFaults> {
+  const runtime = containerd ?? dockerd;
   return {
     isPaused: skein !== undefined && (await isPaused(skein)),
     isStalled: await isStalled(skein),
     isOutOfDescriptors: (await descriptorLimitsOf(skein)).soft === DESCRIPTORS_WHEN_EXHAUSTED,
     cpuPercent: await cpuLimitOf(limitedCgroupOf(plan, host), skein),
-    isDockerPaused: dockerd !== undefined && (await isPaused(dockerd)),
+    isRuntimePaused: runtime !== undefined && (await isPaused(runtime)),
   };
 }
 

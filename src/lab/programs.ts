@@ -5,10 +5,9 @@ import { dirname } from 'node:path';
 import type { ProcessId } from '../faults/signals.ts';
 import { SkeinError } from '../lib/errors.ts';
 import { exists } from '../lib/missing-files.ts';
-import { http } from '../lib/node-http.ts';
 import { daemonEnvironment } from './environment.ts';
 import { cgroupOf, enterHost, pathInHost } from './host.ts';
-import { childOf, launch, waitFor } from './launch.ts';
+import { childOf, launch } from './launch.ts';
 import { LAUNCHER } from './machine-files.ts';
 import type { HostPlan, LabPlan } from './plan.ts';
 import type { DockerSetup, LabDaemons } from './state.ts';
@@ -19,7 +18,7 @@ const DOCKER_FLAGS: Readonly<Record<DockerSetup, readonly string[]>> = {
   stock: [],
 };
 
-/** Starts the host's Docker daemon; it takes a moment until it answers (waitForDockerd). */
+/** Starts the host's Docker daemon; it takes a moment until it answers. */
 export async function startDockerd(
   plan: LabPlan,
   host: HostPlan,
@@ -55,29 +54,6 @@ export async function startDockerd(
     logFile: `${host.dir}/dockerd.log`,
   };
   return childOf(await launch(start), start);
-}
-
-/** Waits until a started Docker daemon answers. */
-export async function waitForDockerd(
-  host: HostPlan,
-  { init, dockerd }: { readonly init: ProcessId; readonly dockerd: ProcessId },
-): Promise<void> {
-  const { dockerAt } = await import('../lib/docker-client.ts');
-  // Use a separate HTTP agent and destroy it afterwards, so that an unanswered ping does not keep
-  // this process alive.
-  const agent = new http.Agent();
-  const client = dockerAt(pathInHost(init, '/run/docker.sock'), { agent });
-  const waiting = {
-    what: `dockerd of ${host.name}`,
-    logFile: `${host.dir}/dockerd.log`,
-    process: dockerd,
-  };
-  await waitFor(waiting, () =>
-    client.ping().then(
-      () => true,
-      () => false,
-    ),
-  ).finally(() => agent.destroy());
 }
 
 /** What a user adds to one start of a node or a witness. */

@@ -84,7 +84,7 @@ export class LabSession {
     const known = this.processesOf(host);
     const found = await findHostProcesses(host.netns);
     const missed: { -readonly [role in keyof HostProcesses]: ProcessId } = {};
-    for (const role of ['init', 'dockerd', 'skein'] as const) {
+    for (const role of ['init', 'dockerd', 'containerd', 'skein'] as const) {
       const id = found[role];
       if (id && !(await isAlive(known[role]))) missed[role] = id;
     }

@@ -11,7 +11,7 @@ import { ifMissing } from '../lib/missing-files.ts';
 import { removePrivateFile, writePrivateFile } from '../lib/private-file.ts';
 import { type FurtherCluster, withClusters } from './cluster-plan.ts';
 import type { HollowSize } from './hollow-plan.ts';
-import type { HostRuntime, RuntimeChoice } from './host-runtime.ts';
+import type { OciRuntime, OciRuntimeChoice } from './host-runtime.ts';
 import { type NatSite, withNat } from './nat-plan.ts';
 import { checkLabName, freeIndex, type LabFamilies, type LabPlan, planLab } from './plan.ts';
 import { pause } from './wait.ts';
@@ -21,6 +21,8 @@ export type HostProcesses = {
   /** Process 1 of the host's pid namespace: the host ends with it. */
   readonly init?: ProcessId;
   readonly dockerd?: ProcessId;
+  /** Only on a host without Docker. */
+  readonly containerd?: ProcessId;
   readonly skein?: ProcessId;
 };
 
@@ -38,8 +40,10 @@ export type DelayRule = {
  */
 export type DockerSetup = 'bare' | 'stock';
 
-/** The hosts whose Docker differs from the machine's. Default none. */
+/** The hosts that do not run the machine's Docker with its defaults. Default none. */
 export type LabDaemons = {
+  /** The hosts that run containerd instead of Docker, each with the absolute path of that program. */
+  readonly containerds?: Readonly<Record<string, string>> | undefined;
   /** By host, the absolute path of a `dockerd`; its folder also has containerd and the runtimes. */
   readonly dockerds?: Readonly<Record<string, string>> | undefined;
   /** Hosts that use the containerd image store; needs Docker 28 or newer. */
@@ -78,9 +82,9 @@ export type LabState = LabDaemons & {
   /** Default bare. */
   readonly docker?: DockerSetup;
   /** Default runc. */
-  readonly runtime?: RuntimeChoice;
-  /** By host, the runtime that was chosen at its first boot. */
-  readonly runtimes?: Readonly<Record<string, HostRuntime>>;
+  readonly ociRuntime?: OciRuntimeChoice;
+  /** By host, the OCI runtime that was chosen at its first boot. */
+  readonly ociRuntimes?: Readonly<Record<string, OciRuntime>>;
   /** Run Skein with the shim that simulates faults of disk and clock. Default false. */
   readonly faults?: boolean;
   /** The size of each host's data disk. Default: they share the machine's. */
@@ -105,13 +109,16 @@ export type NewLab = LabDaemons &
     | 'workers'
     | 'flags'
     | 'docker'
-    | 'runtime'
+    | 'ociRuntime'
     | 'faults'
     | 'diskMib'
     | 'ipFamilies'
     | 'nats'
     | 'clusters'
   >;
+
+/** The keys under which an earlier state file has `ociRuntime` and `ociRuntimes`. */
+type EarlierKeys = { runtime?: OciRuntimeChoice; runtimes?: Record<string, OciRuntime> };
 
 type LockOptions = {
   /** How long to wait for another command. Default 120 s: enough to start a big lab. */
@@ -152,7 +159,12 @@ export async function readState(name: string): Promise<LabState | undefined> {
   const text = await readFile(path, 'utf8').catch(ifMissing(undefined));
   if (text === undefined) return undefined;
   try {
-    return JSON.parse(text) as LabState;
+    const { runtime, runtimes, ...state } = JSON.parse(text) as LabState & EarlierKeys;
+    return {
+      ...(runtime && { ociRuntime: runtime }),
+      ...(runtimes && { ociRuntimes: runtimes }),
+      ...state,
+    };
   } catch (cause) {
     throw new SkeinError('data-damaged', `${path} cannot be read: ${messageOf(cause)}`, { cause });
   }

@@ -2,6 +2,7 @@
  * The status of a lab: running processes, and each host's report of the cluster. Changes nothing.
  */
 
+import type { RuntimeName } from '../../agents/node/pods/ports.ts';
 import { callControl } from '../control/client.ts';
 import type { NodeStatusReport } from '../control/types.ts';
 import type { SiteReport, WitnessReport } from '../control/witness-types.ts';
@@ -10,6 +11,7 @@ import { isAlive } from '../faults/signals.ts';
 import { SkeinError } from '../lib/errors.ts';
 import { type FurtherCluster, kubeconfigPath, onlyCluster } from './cluster-plan.ts';
 import { readFaults } from './host-faults.ts';
+import { runtimeOf } from './host-runtime.ts';
 import type { HostPlan, NatPlan } from './plan.ts';
 import { observeProcessFaults, type ProcessFaults } from './process-faults.ts';
 import { controlSocketOf, type LabSession, openLab } from './session.ts';
@@ -20,7 +22,11 @@ export type LabHostStatus = {
   readonly address: string;
   readonly nat?: NatPlan;
   readonly up: boolean;
+  /** Absent for the witness. */
+  readonly runtime?: RuntimeName;
   readonly dockerd: boolean;
+  /** Only for a host that runs containerd instead of Docker. */
+  readonly containerd?: boolean;
   readonly skein: boolean;
   readonly status: NodeStatusReport | undefined;
   /** Only for the witness, while it answers. */
@@ -35,8 +41,8 @@ export type LabHostStatus = {
 export type LabStatus = {
   readonly name: string;
   readonly hosts: readonly LabHostStatus[];
-  /** By host, the default OCI runtime of its Docker. */
-  readonly runtimes?: LabState['runtimes'];
+  /** By host, the default OCI runtime of its Docker or containerd. */
+  readonly ociRuntimes?: LabState['ociRuntimes'];
   readonly cuts: LabState['cuts'];
   readonly oneWayCuts: LabState['cuts'];
   readonly delays: readonly DelayRule[];
@@ -54,6 +60,7 @@ export async function labStatus(name: string): Promise<LabStatus> {
   const hosts = await Promise.all(
     plan.hosts.map(async (host) => {
       const processes = state.hosts[host.name] ?? {};
+      const runtime = runtimeOf(state, host.name);
       const skein = await isAlive(processes.skein);
       const site = skein && host.isWitness ? await siteOf(host) : undefined;
       return {
@@ -61,7 +68,9 @@ export async function labStatus(name: string): Promise<LabStatus> {
         address: host.addresses.join(','),
         ...(host.nat && { nat: host.nat }),
         up: await isAlive(processes.init),
+        ...(!host.isWitness && { runtime }),
         dockerd: await isAlive(processes.dockerd),
+        ...(runtime === 'containerd' && { containerd: await isAlive(processes.containerd) }),
         skein,
         status: skein ? await statusOf(host) : undefined,
         ...(site && { site }),
@@ -80,7 +89,7 @@ export async function labStatus(name: string): Promise<LabStatus> {
   return {
     name,
     hosts,
-    runtimes: state.runtimes,
+    ociRuntimes: state.ociRuntimes,
     cuts,
     oneWayCuts,
     delays,

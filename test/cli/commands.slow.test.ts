@@ -300,7 +300,7 @@ t.test('cli: lab status shows hosts and all current faults', async (t) => {
           isStalled: true,
           isOutOfDescriptors: true,
           cpuPercent: 3,
-          isDockerPaused: true,
+          isRuntimePaused: true,
         },
       },
     ],

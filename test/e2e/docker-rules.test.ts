@@ -13,7 +13,8 @@ const dockerd = `${DEBIAN_TESTING}/dockerd`;
 const cluster = await TestCluster.start(t, {
   name: 'docker-rules',
   docker: 'stock',
-  runtime: 'runc',
+  runtimes: { all: 'docker' },
+  ociRuntime: 'runc',
   dockerds: { node2: dockerd, node3: dockerd },
   containerdStores: ['node2'],
 });

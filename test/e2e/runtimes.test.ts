@@ -21,7 +21,7 @@ const dockerds = { [HOST]: `${DEBIAN_TESTING}/dockerd` };
 const cluster = await TestCluster.start(t, {
   name: 'runtimes',
   nodes: 1,
-  runtime: 'runc',
+  ociRuntime: 'runc',
   dockerds,
 });
 const shell = async (script: string, ...args: string[]) =>
@@ -78,7 +78,7 @@ const [, shim] = await runtimeAndShimOf(first);
 let steps = '';
 
 await t.test('runtimes: doctor advises crun only if that crun runs a container', async (t) => {
-  t.strictSame((await labStatus(cluster.name)).runtimes, { [HOST]: { name: 'runc' } });
+  t.strictSame((await labStatus(cluster.name)).ociRuntimes, { [HOST]: { name: 'runc' } });
   const refused = await doctor(BROKEN);
   t.match(refused, { code: 0, level: 'ok', detail: /crun 1.99 is no alternative: out of order/ });
   t.equal(refused.advice, undefined);

@@ -137,8 +137,8 @@ t.test('lab: a process without descriptors opens nothing, until it is healed', a
 
 t.test('lab: a hung Docker leaves Skein running, and goes on when it is healed', async (t) => {
   const dockerd = await startStandIn('dockerd');
-  await labPause(NAME, 'node1', 'dockerd');
-  await waitUntil('the pause', async () => (await statusOfNode1())?.processFaults.isDockerPaused);
+  await labPause(NAME, 'node1', 'runtime');
+  await waitUntil('the pause', async () => (await statusOfNode1())?.processFaults.isRuntimePaused);
   t.equal(await standIn.ask('open'), 'opened');
   await labHeal(NAME);
   t.equal(await dockerd.ask('open'), 'opened');
@@ -147,7 +147,7 @@ t.test('lab: a hung Docker leaves Skein running, and goes on when it is healed',
 t.test('lab: a fault that cannot be had is refused with the remedy', async (t) => {
   await t.rejects(labMtu(NAME, 'node1', 1500), /576 to 1499 bytes, not 1500; skein lab heal/);
   await t.rejects(labCpu(NAME, 'node1', 0), /1 to 100 percent, not 0; skein lab heal/);
-  await t.rejects(labPause(NAME, 'witness', 'dockerd'), /the witness has no Docker/);
+  await t.rejects(labPause(NAME, 'witness', 'runtime'), /the witness has no container runtime/);
   await t.rejects(labStall(NAME, 'node2'), /skein does not run on node2; start it with/);
 });
 

@@ -60,7 +60,7 @@ export const LASTING_EVENTS = {
   }),
   'hung-docker': lasting({
     roles: ['leader', 'follower', 'worker'],
-    inject: (cluster, machine) => cluster.hangDocker(machine),
+    inject: (cluster, machine) => cluster.hangRuntime(machine),
   }),
   'clock-ahead': lasting({
     needsShim: true,

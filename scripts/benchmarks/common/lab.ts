@@ -3,7 +3,7 @@
 import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { parse } from 'yaml';
-import type { RuntimeChoice } from '../../../src/lab/host-runtime.ts';
+import type { OciRuntimeChoice } from '../../../src/lab/host-runtime.ts';
 import { controlSocketOf, labDown, labLoadImage, labUp } from '../../../src/lab/index.ts';
 import { planOf, readState } from '../../../src/lab/state.ts';
 import { buildImages } from '../../lib/images.ts';
@@ -33,8 +33,8 @@ export type BenchLabOptions = {
   readonly images?: boolean;
   /** The `skein` that the hosts run. Default: that of this checkout. */
   readonly program?: string;
-  /** Docker's default runtime. Default auto. */
-  readonly runtime?: RuntimeChoice;
+  /** Default auto. */
+  readonly ociRuntime?: OciRuntimeChoice;
 };
 
 type Kubeconfig = {
@@ -54,7 +54,7 @@ export async function startBenchLab(
     faults = false,
     images = true,
     program,
-    runtime,
+    ociRuntime,
   }: BenchLabOptions = {},
 ): Promise<BenchLab> {
   const report = () => {};
@@ -65,7 +65,7 @@ export async function startBenchLab(
     workers,
     report,
     faults,
-    runtime,
+    ociRuntime,
     ...(program && { program }),
     flags: ['--log-level=warn', ...flags],
   });

@@ -53,9 +53,9 @@ export async function benchPodCpu(quick: boolean): Promise<Row[]> {
   const cleanup = new AsyncDisposableStack();
   await using _ = endAtDisposalOrSignal(() => cleanup.disposeAsync());
   const sides = [
-    await startSide(cleanup, 'crun', { program, runtime: 'crun' }),
-    await startSide(cleanup, 'runc', { program, runtime: 'runc' }),
-    await startSide(cleanup, 'release', { program: release, runtime: 'runc' }),
+    await startSide(cleanup, 'crun', { program, ociRuntime: 'crun' }),
+    await startSide(cleanup, 'runc', { program, ociRuntime: 'runc' }),
+    await startSide(cleanup, 'release', { program: release, ociRuntime: 'runc' }),
   ];
   const count = quick ? 1 : 7;
   // The first pods pay for what is loaded and cached at first use.

@@ -2,6 +2,7 @@
 
 import { dirname, join, resolve } from 'node:path';
 import { parseArgs } from 'node:util';
+import type { WantedDaemons } from '../../../src/lab/host-runtime.ts';
 import { type Choice, GROUPS } from './selection.ts';
 
 const PARALLEL_DEFAULT = 8;
@@ -15,6 +16,8 @@ export const HELP = `scripts/conformance E2E_TEST --images ARCHIVE [options] [--
   --focus     runs only the specs whose name matches this regular expression; may be repeated
   --skip      leaves out the specs whose name matches; may be repeated
   --parallel  how many specs run at once (default ${PARALLEL_DEFAULT})
+  --runtime   of the lab's hosts, "docker" (the default) or "containerd"
+  --containerd  another containerd than the machine's
   --name      the lab's name (default conformance)
   --list      prints the names of the chosen specs, and starts no lab
   Exit code: 0 if the result is as known, 1 if it differs, 2 if the suite could not be run.`;
@@ -33,6 +36,7 @@ export type RunRequest = {
   readonly choice: Choice;
   readonly parallel: number;
   readonly lab: string;
+  readonly daemons: WantedDaemons;
   readonly suiteFlags: readonly string[];
 };
 
@@ -43,6 +47,7 @@ export function parseRequest(args: readonly string[]): RunRequest | { readonly k
     args: args.slice(0, end),
     allowPositionals: true,
     options: {
+      containerd: { type: 'string' },
       focus: { type: 'string', multiple: true, default: [] },
       help: { type: 'boolean' },
       images: { type: 'string', multiple: true, default: [] },
@@ -50,6 +55,7 @@ export function parseRequest(args: readonly string[]): RunRequest | { readonly k
       name: { type: 'string', default: 'conformance' },
       only: { type: 'string' },
       parallel: { type: 'string', default: String(PARALLEL_DEFAULT) },
+      runtime: { type: 'string', default: 'docker' },
       skip: { type: 'string', multiple: true, default: [] },
     },
   });
@@ -69,6 +75,10 @@ export function parseRequest(args: readonly string[]): RunRequest | { readonly k
   if (!Number.isInteger(parallel) || parallel < 1 || parallel > PARALLEL_MAX) {
     throw new Error(`--parallel: must be from 1 to ${PARALLEL_MAX}, got "${values.parallel}"`);
   }
+  const { runtime, containerd } = values;
+  if (runtime !== 'docker' && runtime !== 'containerd') {
+    throw new Error(`--runtime: must be docker or containerd, got "${runtime}"`);
+  }
   const suite = resolve(path);
   const beside = (name: string): string => join(dirname(suite), name);
   return {
@@ -78,6 +88,10 @@ export function parseRequest(args: readonly string[]): RunRequest | { readonly k
     choice: { only, focus: values.focus, skip: values.skip },
     parallel,
     lab: values.name,
+    daemons: {
+      runtimes: { all: runtime },
+      ...(containerd && { containerds: { all: resolve(containerd) } }),
+    },
     suiteFlags: args.slice(end + 1),
   };
 }

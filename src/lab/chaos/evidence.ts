@@ -2,6 +2,7 @@
 
 import { cp, mkdir, rm, rmdir, writeFile } from 'node:fs/promises';
 import { messageOf } from '../../lib/errors.ts';
+import { exists } from '../../lib/missing-files.ts';
 import type { LabCluster } from '../cluster.ts';
 import type { History } from './history.ts';
 import { passed, type Verdict } from './verdict.ts';
@@ -23,8 +24,10 @@ export type KeepOptions = {
   readonly report: (line: string) => void;
 };
 
-/** The files of each host that are kept after a failed run. The rest is Docker's data. */
-const PATHS = ['skein.log', 'dockerd.log', 'root/var/lib/skein'];
+/** The files of each host that are kept after a failed run. The rest is the runtime's data. */
+const PATHS = ['skein.log', 'root/var/lib/skein'];
+/** A node has one of these logs, and the witness has none. */
+const RUNTIME_LOGS = ['dockerd.log', 'containerd.log'];
 
 /**
  * Removes the lab, and returns the final verdict and the directory with the evidence of a failed
@@ -62,8 +65,9 @@ async function copyHosts(
   report: KeepOptions['report'],
 ): Promise<void> {
   for (const host of cluster.machines) {
-    for (const path of PATHS) {
-      if (host === cluster.witness && path === 'dockerd.log') continue;
+    for (const path of [...PATHS, ...RUNTIME_LOGS]) {
+      if (RUNTIME_LOGS.includes(path) && !(await exists(`${cluster.directory(host)}/${path}`)))
+        continue;
       await cp(`${cluster.directory(host)}/${path}`, `${directory}/${host}/${path}`, {
         recursive: true,
         filter: (source) => !source.endsWith('.sock'),

@@ -5,18 +5,12 @@
 
 import { createReadStream } from 'node:fs';
 import { createInterface } from 'node:readline';
+import { LABEL } from '../../../agents/node/pods/common/labels.ts';
 import type { LabCluster } from '../cluster.ts';
 import type { AffectedHosts } from './affected-hosts.ts';
 
 type Seen = { readonly id: string; readonly losses: number };
 
-const LIST = [
-  'docker',
-  'ps',
-  '--no-trunc',
-  '--filter=label=io.kubernetes.pod.uid',
-  '--format={{.Label "io.kubernetes.pod.uid"}} {{.Label "io.kubernetes.docker.type"}}/{{.Label "io.kubernetes.container.name"}} {{.ID}}',
-];
 const DEADLINE_MS = 5_000;
 
 type Gap = { readonly fromMs: number; readonly toMs: number };
@@ -53,12 +47,13 @@ export class Containers {
   /** Compares the containers of a host with those of the last call; skips a host that is down. */
   async look(host: string): Promise<void> {
     const losses = this.#affected.lossesOf(host);
-    const listed = await this.#cluster.tryOnHost(host, LIST, DEADLINE_MS).catch(() => undefined);
+    const listed = await this.#cluster.runningContainers(host, DEADLINE_MS).catch(() => undefined);
     // The host may have been killed while it answered.
-    if (listed?.code !== 0 || losses !== this.#affected.lossesOf(host)) return;
+    if (listed === undefined || losses !== this.#affected.lossesOf(host)) return;
     this.#looks++;
-    for (const line of listed.stdout.split('\n').filter((text) => text !== '')) {
-      const [uid = '', name = '', id = ''] = line.split(' ');
+    for (const { id, labels } of listed) {
+      const uid = labels[LABEL.podUid];
+      const name = `${labels[LABEL.type]}/${labels[LABEL.container]}`;
       const key = `${host} ${uid} ${name}`;
       const before = this.#seen.get(key);
       if (before !== undefined && before.id !== id && before.losses === losses) {

@@ -14,6 +14,7 @@ import type { Node } from '../../../src/resources/generated/kinds.ts';
 import { claimLab } from '../support/claim.ts';
 import { type ClusterOptions, TestCluster, waitFor } from '../support/cluster.ts';
 import { SKEIN } from '../support/program.ts';
+import { testRuntimes } from '../support/runtimes.ts';
 import { loopDevices, loopDevicesOf, pauseHost } from './processes.ts';
 import { RECOVERY_DEADLINE_MS } from './workload.ts';
 
@@ -60,7 +61,14 @@ export class VolumeLab {
   static async start(options: VolumeLabOptions): Promise<VolumeLab> {
     await claimLab(options.name);
     await labDown(options.name, quiet);
-    await labUp({ nodes: 3, program: SKEIN, ...options, flags: FLAGS, report: quiet });
+    await labUp({
+      nodes: 3,
+      program: SKEIN,
+      ...options,
+      ...testRuntimes(options),
+      flags: FLAGS,
+      report: quiet,
+    });
     const cluster = await TestCluster.open(options.name);
     await cluster.load(await buildImages());
     return new VolumeLab(cluster, await ApiClient.fromKubeconfig(cluster.kubeconfig));

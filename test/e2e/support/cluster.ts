@@ -13,7 +13,7 @@ import type { NodeStatusReport } from '../../../src/control/types.ts';
 import { LOOP_HANG_CPU_MS, longStalls } from '../../../src/lab/access.ts';
 import { LabCluster, type Output, outputOf } from '../../../src/lab/cluster.ts';
 import type { FurtherCluster } from '../../../src/lab/cluster-plan.ts';
-import type { RuntimeChoice } from '../../../src/lab/host-runtime.ts';
+import type { OciRuntimeChoice, WantedDaemons } from '../../../src/lab/host-runtime.ts';
 import * as lab from '../../../src/lab/index.ts';
 import type { NatSite } from '../../../src/lab/nat-plan.ts';
 import { loadLab } from '../../../src/lab/state.ts';
@@ -22,10 +22,11 @@ import { readProcessStat } from '../../../src/lib/linux/process-stat.ts';
 import { claimLab } from './claim.ts';
 import { endOnSignal } from './interruption.ts';
 import { SKEIN } from './program.ts';
+import { testRuntimes } from './runtimes.ts';
 
 export type { Output } from '../../../src/lab/cluster.ts';
 
-export type ClusterOptions = lab.LabDaemons & {
+export type ClusterOptions = WantedDaemons & {
   /** Names the lab; 12 characters at most, one per test file. */
   readonly name: string;
   /** Default 3. */
@@ -40,8 +41,8 @@ export type ClusterOptions = lab.LabDaemons & {
   readonly images?: boolean;
   /** The Docker setup of the hosts. Default bare. */
   readonly docker?: lab.DockerSetup;
-  /** Docker's default runtime. Default auto. */
-  readonly runtime?: RuntimeChoice;
+  /** Default auto. */
+  readonly ociRuntime?: OciRuntimeChoice;
   /** Enable faults of disks and clocks. Default false. */
   readonly faults?: boolean;
   /** Default ipv4. */
@@ -82,7 +83,7 @@ export class TestCluster extends LabCluster {
       throw new Error(`an event loop of a node hung:\n${stalls.join('\n')}`);
     });
     endOnSignal(end);
-    await lab.labUp({ ...rest, program, name, nodes, report: quiet });
+    await lab.labUp({ ...rest, ...testRuntimes(options), program, name, nodes, report: quiet });
     const cluster = await TestCluster.open(name);
     if (images) await cluster.load(await buildImages());
     return cluster;

@@ -1,0 +1,66 @@
+/** Tries out containerd's default OCI runtime, for `skein doctor` and for labs. */
+
+import { randomUUID } from 'node:crypto';
+import { mkdtemp, rm } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { hasCode, messageOf } from '../../../../../src/lib/errors.ts';
+import { SANDBOX_IMAGE } from '../../common/settings.ts';
+import type { SandboxConfig } from '../../ports.ts';
+import { ContainerdRuntime } from './containerd-runtime.ts';
+
+/** A node ignores these containers, since they lack its own label. */
+const LABEL = 'dev.skein.trial';
+const labels = { [LABEL]: 'true' };
+/** A trial that is older than this was left by a caller that was killed. */
+const LIFETIME_SECONDS = 120;
+const CLEANUP_DEADLINE_MS = 10_000;
+
+/**
+ * Starts a pod on the host's network, which needs no CNI plugin, runs a command in it, and removes
+ * it. The sandbox image stays. Returns containerd's complaint, or undefined if the command ran.
+ * Rejects if the trial fails for another reason than the start or the command.
+ */
+export async function tryPod(socketPath: string, signal: AbortSignal): Promise<string | undefined> {
+  await using undo = new AsyncDisposableStack();
+  const logRoot = await mkdtemp(join(tmpdir(), 'skein-trial-'));
+  undo.defer(() => rm(logRoot, { recursive: true, force: true }));
+  const runtime = new ContainerdRuntime({ socketPath, logRoot });
+  undo.defer(() => runtime.cri.close());
+  const removeLater = (id: string): string => {
+    undo.defer(() => runtime.remove(id, AbortSignal.timeout(CLEANUP_DEADLINE_MS)));
+    return id;
+  };
+  const image = SANDBOX_IMAGE;
+  await runtime.ensureSandboxImage(image, signal);
+  await removeEarlierTrials(runtime, signal);
+  const { groupDriver } = await runtime.info(signal);
+  const sandbox: SandboxConfig = {
+    pod: { namespace: 'skein', name: 'trial', uid: randomUUID() },
+    hostNetwork: true,
+    hostIpc: false,
+    pid: 'container',
+    // containerd's default is no slice, and would leave an empty cgroup behind.
+    parentGroup: groupDriver === 'systemd' ? 'system.slice' : '/',
+  };
+  try {
+    const common = { attempt: 0, image, labels };
+    const sandboxId = removeLater(await runtime.runSandbox({ ...sandbox, ...common }, signal));
+    const command = ['/bin/sleep', String(LIFETIME_SECONDS)];
+    const request = { ...common, sandboxId, sandbox, name: 'trial', command };
+    const id = removeLater(await runtime.create(request, signal));
+    await runtime.start(id, signal);
+    const { exitCode, output } = await runtime.execSync(id, ['/bin/sleep', '0'], {}, signal);
+    return exitCode === 0 ? undefined : `a command exits with ${exitCode}: ${output.trim()}`;
+  } catch (error) {
+    if (!hasCode(error, 'runtime-failed')) throw error;
+    return messageOf(error).trim();
+  }
+}
+
+/** Unlike Docker, containerd removes no container by itself. */
+async function removeEarlierTrials(runtime: ContainerdRuntime, signal: AbortSignal): Promise<void> {
+  for (const { id, createdAtMs } of await runtime.list(`${LABEL}=true`, signal)) {
+    if (Date.now() - createdAtMs > LIFETIME_SECONDS * 1000) await runtime.remove(id, signal);
+  }
+}
