@@ -3,9 +3,10 @@
 import { spawnSync } from 'node:child_process';
 import fc from 'fast-check';
 import t from 'tap';
+import { entryPattern } from '../../../agents/node/pods/runtime/logs/entry-pattern.ts';
+import { logFormat } from '../../../agents/node/pods/runtime/logs/log-formats.ts';
 import { decideDrops, FILES_MAX } from '../../../src/features/logs/keep/retention.ts';
 import { isSelected, recordOf } from '../../../src/features/logs/keep/run-record.ts';
-import { entryPattern } from '../../../src/features/logs/lines/entry-pattern.ts';
 import type { Pattern } from '../../../src/features/logs/lines/grep.ts';
 import { type Line, mergeByTime } from '../../../src/features/logs/lines/merge.ts';
 import { SEARCH_KINDS } from '../../../src/features/logs/protocol/search.ts';
@@ -118,13 +119,13 @@ t.test('entry pattern: it discards entries, also without a plain word', async (t
   for (const [text, expected] of Object.entries(cases)) {
     const pattern = { text, ignoreCase: false };
     t.equal(
-      `${grep(entries, { ...pattern, text: `${entryPattern(pattern)}` }, 'C')}`,
+      `${grep(entries, { ...pattern, text: `${entryPattern(pattern, logFormat())}` }, 'C')}`,
       expected,
       text,
     );
   }
   for (const text of ['a{1', '*a', 'a)b', '^*'])
-    t.equal(entryPattern({ text, ignoreCase: false }), undefined, text);
+    t.equal(entryPattern({ text, ignoreCase: false }, logFormat()), undefined, text);
 });
 
 t.test('entry pattern: it discards no entry whose message the real grep matches', async () => {
@@ -135,7 +136,7 @@ t.test('entry pattern: it discards no entry whose message the real grep matches'
   const patterns = fc.record({ text: fc.string({ unit, maxLength: 5 }), ignoreCase: fc.boolean() });
   const [messages, entries] = [`${texts.join('\n')}\n`, entriesOf(texts)];
   const losesNone = (pattern: Pattern) => {
-    const text = entryPattern(pattern);
+    const text = entryPattern(pattern, logFormat());
     if (text === undefined) return true;
     const passed = grep(entries, { ...pattern, text }, 'C');
     const matches = grep(messages, pattern, 'C.UTF-8');

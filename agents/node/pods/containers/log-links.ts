@@ -2,7 +2,8 @@
  * The kubelet's log symlinks, for log shippers:
  * `/var/log/containers/<pod>_<namespace>_<container>-<id>.log` ->
  * `/var/log/pods/<namespace>_<pod>_<uid>/<container>/<restarts>.log` -> the runtime's log file.
- * They follow runtime events; nothing in the agent depends on them.
+ * On containerd the path in /var/log/pods is the log file itself, which the runtime removes.
+ * The symlinks follow runtime events; nothing in the agent depends on them.
  */
 
 import { lstat, mkdir, readdir, readlink, rename, rm, rmdir, symlink } from 'node:fs/promises';
@@ -29,7 +30,7 @@ type Container = Pick<ContainerSummary, 'id' | 'labels'>;
  */
 type Names = { readonly flat: string; readonly nested: string };
 
-/** Managed symlinks end in a Docker id; other files are left alone. */
+/** Managed symlinks end in a container id; other files are left alone. */
 const MANAGED_LINK = /_[^_]+-([0-9a-f]{64})\.(?:log|pending)$/;
 
 export class LogLinks {
@@ -83,8 +84,11 @@ export class LogLinks {
     const target = info?.kept?.logPath;
     if (!target) return;
     const pending = names.flat.replace(/\.log$/, '.pending');
+    const isLogNested = target === names.nested;
+    // The real log of another container may have the name, after a change of the runtime.
+    if (!isLogNested && (await isRealFile(names.nested))) return;
     await link(names.nested, pending);
-    await link(target, names.nested);
+    if (!isLogNested) await link(target, names.nested);
     await rename(pending, names.flat);
   }
 
@@ -126,9 +130,10 @@ export async function removeLogLinks(
   }
 }
 
-/** Also removes the container and pod directories once they are empty. */
+/** Also removes the container and pod directories once they are empty, but never a real log. */
 async function removeLinks({ flat, nested }: Names): Promise<void> {
-  await rm(nested, { force: true });
+  const found = await lstat(nested).catch(() => undefined);
+  if (found?.isSymbolicLink()) await rm(nested, { force: true });
   await rmdir(dirname(nested)).catch(() => {});
   await rmdir(dirname(dirname(nested))).catch(() => {});
   await rm(flat, { force: true });
@@ -139,6 +144,13 @@ async function link(target: string, path: string): Promise<void> {
   await mkdir(dirname(path), { recursive: true, mode: 0o755 });
   await rm(path, { force: true });
   await symlink(target, path);
+}
+
+function isRealFile(path: string): Promise<boolean> {
+  return lstat(path).then(
+    (found) => found.isFile(),
+    () => false,
+  );
 }
 
 /** True also for a link whose target is gone. */

@@ -11,9 +11,10 @@ import {
   symlink,
   utimes,
 } from 'node:fs/promises';
-import { dirname, resolve } from 'node:path';
+import { dirname, join } from 'node:path';
 import { keptLogsName } from '../../../../agents/node/common/container-logs.ts';
 import type { GiveUpWhile } from '../../../../agents/node/common/volume-disk.ts';
+import { logRootOf } from '../../../../agents/node/pods/runtime/logs/log-formats.ts';
 import { beyondHeadroom } from '../../../../agents/node/volumes/deleted-space.ts';
 import type { Clock } from '../../../lib/clock.ts';
 import { messageOf } from '../../../lib/errors.ts';
@@ -37,14 +38,14 @@ export type KeeperOptions = {
    * The free space that the keeper leaves on the disk, in addition to the disk's usual headroom.
    */
   readonly reserveBytes: number;
-  /** The number of files at which Docker deletes a container's oldest. */
+  /** The number of files at which a rotation deletes a container's oldest. */
   readonly filesMax: number;
 };
 
 /** `busy`: there is more to do at once. `empty`: nothing is kept. */
 export type Upkeep = 'busy' | 'resting' | 'empty';
 
-/** The limit for files that wait for gzip. They use only space that Docker's logs used before. */
+/** The limit for files that wait for gzip. They use only space that the runtime's logs used before. */
 const BACKLOG_BYTES_MAX = 1024 ** 3;
 /** When space is short, about this much is deleted before the free space is measured again. */
 const GIVE_UP_BYTES = 4 * 1024 ** 2;
@@ -91,7 +92,7 @@ export class Keeper {
       await this.#dropWhile(async () => (await beyondHeadroom(link)) < reserveBytes);
       await ledger.forgetDrops(expiredMs);
       for (const file of ledger.files()) {
-        // While Docker still has its link to the file, ours takes no extra space, and the file may
+        // While the runtime still has its link to the file, ours takes no extra space, and the file may
         // grow.
         if (file.state === 'settled' || (await linksOf(file)) > 1) continue;
         await this.#pack(file, signal);
@@ -148,13 +149,12 @@ export class Keeper {
   }
 
   /**
-   * Creates the folder for kept logs in Docker's data root, and points the symlink to it. The
+   * Creates the folder for kept logs beside the runtime's logs, and points the symlink to it. The
    * folder must be there because a hard link cannot cross file systems.
    */
   async #linkBeside(logPath: string): Promise<void> {
     const { link, nodeName } = this.#options;
-    // <data root>/containers/<id>/<id>-json.log
-    const target = resolve(logPath, '../../..', keptLogsName(nodeName));
+    const target = join(logRootOf(logPath), keptLogsName(nodeName));
     if ((await readlink(link).catch(ifMissing(''))) === target && (await exists(target))) return;
     // Create the symlink before the folder, since `skein reset` finds the folder through it.
     await rm(`${link}.new`, { force: true });

@@ -2,14 +2,15 @@
  * The kept logs on disk. Every step leaves a state that readers understand:
  *
  *     <namespace>_<container id>/record.json   written last; without it the folder does not count
- *                               /0.log         a hard link to Docker's file; 1.log is the one before
+ *                               /0.log         a hard link to the runtime's file; 1.log is the one before
  *                               /0.log.gz      replaces 0.log, and has the same mtime
  *     <namespace>_dropped                      the time of the latest line that was dropped
  */
 
-import { link, mkdir, open, readdir, readFile, rm, stat } from 'node:fs/promises';
-import { basename, dirname } from 'node:path';
-import type { LogFile } from '../../../../agents/node/pods/runtime/logs/log-files.ts';
+import { cp, link, mkdir, open, readdir, readFile, rm, stat } from 'node:fs/promises';
+import { basename } from 'node:path';
+import { type LogFile, listLogFiles } from '../../../../agents/node/pods/runtime/logs/log-files.ts';
+import { formatNameOf } from '../../../../agents/node/pods/runtime/logs/log-formats.ts';
 import { isRecord } from '../../../lib/is-record.ts';
 import { jsonOrUndefined } from '../../../lib/json-or-undefined.ts';
 import { ifMissing } from '../../../lib/missing-files.ts';
@@ -28,7 +29,7 @@ export const RECORD = 'record.json';
 export const DROPPED = 'dropped';
 /**
  * Matches `<namespace>_<id>`. The pod agent only uses valid namespace names, but other programs can
- * create Docker containers too, so the name is checked.
+ * create containers too, so the name is checked.
  */
 const FOLDER = /^[a-z0-9-]+_\w+$/;
 
@@ -83,8 +84,8 @@ export async function openKept(folder: string): Promise<OpenFile[]> {
 }
 
 /**
- * Links Docker's files into a new folder, durably. `filesMax` is the number at which Docker deletes
- * the oldest. Does nothing if there are no files.
+ * Links the runtime's files into a new folder, durably. `filesMax` is the number at which a rotation
+ * deletes the oldest. Does nothing if there are no files.
  */
 export async function linkRun(
   root: string,
@@ -93,18 +94,20 @@ export async function linkRun(
 ): Promise<void> {
   const folder = folderOf(root, record);
   if (!FOLDER.test(basename(folder))) return;
-  const files = (await readdir(dirname(logPath)).catch(ifMissing([]))).flatMap((name) => {
-    const [, base, age = '0', suffix = ''] = /^(.+?)(?:\.(\d+)(\.gz)?)?$/.exec(name) ?? [];
-    return base === basename(logPath) ? [{ name, kept: `${folder}/${age}.log${suffix}` }] : [];
-  });
+  const files = await listLogFiles(logPath);
   if (files.length === 0) return;
   await rm(folder, { recursive: true, force: true });
   await mkdir(folder, { mode: 0o700 });
-  const linked = files.map(({ name, kept }) =>
-    link(`${dirname(logPath)}/${name}`, kept).then(() => secure(kept), ifMissing(undefined)),
-  );
+  const linked = files.map(({ path, age, isPacked }) => {
+    const kept = `${folder}/${age}.log${isPacked ? '.gz' : ''}`;
+    return linkOrCopy(path, kept).catch(ifMissing(undefined));
+  });
   await Promise.all(linked);
-  const whole: RunRecord = { ...record, ...(files.length >= filesMax && { isRotatedOut: true }) };
+  const whole: RunRecord = {
+    ...record,
+    format: formatNameOf(logPath),
+    ...(files.length >= filesMax && { isRotatedOut: true }),
+  };
   await Promise.all([
     writePrivateFile(`${folder}/${RECORD}`, JSON.stringify(whole)),
     syncDirectory(root),
@@ -117,8 +120,15 @@ export async function measure(path: string): Promise<{ bytes: number; writtenAtM
   return { bytes: Math.max(1, Math.ceil(size / blksize)) * blksize, writtenAtMs: mtimeMs };
 }
 
-/** Makes the file private and durable. Docker never syncs a log, and its last lines matter most. */
-async function secure(path: string): Promise<void> {
+/**
+ * Gives a file a second name, or copies it if it is on another mount. The result is private and
+ * durable: no runtime syncs a log, and its last lines matter most.
+ */
+async function linkOrCopy(from: string, path: string): Promise<void> {
+  await link(from, path).catch((error: NodeJS.ErrnoException) => {
+    if (error.code !== 'EXDEV') throw error;
+    return cp(from, path, { preserveTimestamps: true });
+  });
   const file = await open(path);
   await Promise.all([file.chmod(0o600), file.datasync()]).finally(() => file.close());
 }

@@ -1,6 +1,7 @@
 /** What is kept about a run of a container besides its log, and which searches select it. Pure. */
 
 import type { ContainerRun, LoggedRun } from '../../../../agents/node/common/container-logs.ts';
+import type { LogFormatName } from '../../../../agents/node/pods/runtime/logs/log-formats.ts';
 import { matchesSelector } from '../../../resources/common/labels.ts';
 import type { ObjectMeta } from '../../../resources/generated/kinds.ts';
 import { isPartOf, type Subject } from '../console/kinds.ts';
@@ -15,7 +16,9 @@ export type RunRecord = Omit<LoggedRun, 'logPath' | 'metadata'> & {
    * unknown.
    */
   readonly owners?: readonly string[];
-  /** Docker may have deleted its oldest files. */
+  /** The format of its files. Absent in the records of release 0.5.0. */
+  readonly format?: LogFormatName;
+  /** Rotation may have deleted its oldest files. */
   readonly isRotatedOut?: boolean;
 };
 

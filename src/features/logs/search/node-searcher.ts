@@ -1,7 +1,8 @@
-/** Searches the logs of this node: those that Docker has, and the kept ones. */
+/** Searches the logs of this node: those that the runtime has, and the kept ones. */
 
 import { stat } from 'node:fs/promises';
 import type { ContainerLogs, ContainerRun } from '../../../../agents/node/common/container-logs.ts';
+import { formatNameOf, logFormat } from '../../../../agents/node/pods/runtime/logs/log-formats.ts';
 import type { Clock } from '../../../lib/clock.ts';
 import { hasCode, messageOf, SkeinError } from '../../../lib/errors.ts';
 import { TimeBudget } from '../../../lib/event-loop/time-budget.ts';
@@ -22,7 +23,7 @@ export type SearchedNode = {
   readonly begunPath: string;
   /** 0: it keeps none. */
   readonly ageMsMax: number;
-  /** The number of files at which Docker deletes a container's oldest. */
+  /** The number of files at which a rotation deletes a container's oldest. */
   readonly filesMax: number;
 };
 
@@ -55,7 +56,7 @@ export class NodeSearcher {
     this.#timeBudget = new TimeBudget(node.clock);
   }
 
-  /** Yields the answer. If Docker fails or a file is damaged, it throws after all other lines. */
+  /** Yields the answer. If the runtime fails or a file is damaged, it throws after all other lines. */
   async *answer(): AsyncGenerator<Uint8Array, void> {
     const { since = '', until, tailLines } = this.#search;
     const selected = await this.#select();
@@ -74,7 +75,7 @@ export class NodeSearcher {
   }
 
   /**
-   * Finds the selected runs. Docker's containers are listed before the kept logs. A log is kept
+   * Finds the selected runs. The runtime's containers are listed before the kept logs. A log is kept
    * before its container is removed, so a container that is removed meanwhile is not missed.
    */
   async #select(): Promise<Run[]> {
@@ -85,9 +86,9 @@ export class NodeSearcher {
     try {
       const isWanted = (run: ContainerRun) => isSelected(recordOf(run), search);
       for (const run of await containers.list(search.namespace, isWanted, this.#signal))
-        add({ ...recordOf(run), logPath: run.logPath });
+        add({ ...recordOf(run), logPath: run.logPath, format: formatNameOf(run.logPath) });
     } catch (error) {
-      this.#problem = `only kept logs were searched, as Docker fails: ${messageOf(error)}`;
+      this.#problem = `only kept logs were searched, as the container runtime fails: ${messageOf(error)}`;
     }
     for (const { namespace, id } of await listKept(link)) {
       if (namespace !== search.namespace || id === DROPPED || runs.has(id)) continue;
@@ -151,10 +152,11 @@ export class NodeSearcher {
     return files;
   }
 
-  async *#read(file: RunFile, { pod, container }: Run, source: number): Lines {
+  async *#read(file: RunFile, { pod, container, format }: Run, source: number): Lines {
     const signal = this.#signal;
+    const reading = { ...this.#search, format: logFormat(format), source, signal };
     try {
-      for await (const batch of candidatesIn(file, { ...this.#search, source, signal })) {
+      for await (const batch of candidatesIn(file, reading)) {
         signal.throwIfAborted();
         yield batch;
         if (this.#timeBudget.isSpent) await this.#timeBudget.yieldNow();

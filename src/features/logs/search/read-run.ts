@@ -1,12 +1,12 @@
-/** Reads the lines of one run of a container, from Docker's files or from the kept ones. */
+/** Reads the lines of one run of a container, from the runtime's files or from the kept ones. */
 
 import { promisify } from 'node:util';
 import { gunzip } from 'node:zlib';
-import { fixedTime, parseEntry } from '../../../../agents/node/pods/runtime/logs/log-entries.ts';
+import { entryPattern } from '../../../../agents/node/pods/runtime/logs/entry-pattern.ts';
+import type { LogEntry, LogFormat } from '../../../../agents/node/pods/runtime/logs/log-entries.ts';
 import { openLogFiles } from '../../../../agents/node/pods/runtime/logs/log-files.ts';
 import { messageOf, SkeinError } from '../../../lib/errors.ts';
 import { type OpenFile, openKept } from '../keep/kept-files.ts';
-import { entryPattern } from '../lines/entry-pattern.ts';
 import type { Line, Lines } from '../lines/merge.ts';
 import { grepStage, pipeThrough } from '../lines/pipeline.ts';
 import { splitLines } from '../lines/split-lines.ts';
@@ -17,13 +17,14 @@ import { RECORD_BYTES_MAX } from '../protocol/stream.ts';
 export type RunFile = OpenFile & { readonly lastAt: string };
 
 export type Reading = Pick<Search, 'since' | 'until' | 'pattern' | 'tailLines'> & {
+  readonly format: LogFormat;
   readonly source: number;
   readonly signal: AbortSignal;
 };
 
 /**
  * How much later than a file's mtime its last entry may be dated. The kernel sets the mtime by a
- * coarser clock than Docker uses for entries, and some file systems store only whole seconds.
+ * coarser clock than a runtime uses for entries, and some file systems store only whole seconds.
  */
 const STAMP_SLACK_MS = 2_000;
 const CPU_SECONDS = 120;
@@ -34,12 +35,12 @@ const CPU_SECONDS = 120;
 const SMALL_BYTES = 8 * 1024;
 
 /**
- * Opens a run's files, the oldest first. If Docker removes the container meanwhile, the kept files
+ * Opens a run's files, the oldest first. If the runtime removes the container meanwhile, the kept files
  * in `folder` are used. The caller closes the files.
  */
 export async function openRun(folder: string, logPath: string | undefined): Promise<RunFile[]> {
   const living: OpenFile[] = logPath === undefined ? [] : await openLogFiles(logPath);
-  // The log is linked into `folder` before Docker deletes any file, so the longer list is complete.
+  // The log is linked into `folder` before the runtime deletes any file, so the longer list is complete.
   const kept = await openKept(folder);
   await closeRun(kept.length > living.length ? living : kept);
   const stamped = (kept.length > living.length ? kept : living).map(async (file) => {
@@ -59,17 +60,17 @@ export async function closeRun(files: readonly OpenFile[]): Promise<void> {
  * damaged, yields what can be read and then throws command-failed.
  */
 export async function* candidatesIn(file: RunFile, reading: Reading): Lines {
-  const { since = '', until, source } = reading;
+  const { since = '', until, format, source } = reading;
   if (file.lastAt < since) return;
   const entries = file.sizeBytes <= SMALL_BYTES ? contentOf(file) : filtered(file, reading);
   for await (const batch of splitLines(entries, RECORD_BYTES_MAX)) {
-    const lines = batch.flatMap((entry) => lineOf(entry, source) ?? []);
+    const lines = batch.flatMap((entry) => lineOf(format.parse(entry), source) ?? []);
     yield lines.filter(({ time }) => time >= since && (until === undefined || time <= until));
   }
 }
 
-function filtered(file: OpenFile, { pattern, tailLines, until, signal }: Reading) {
-  const ofEntries = pattern && entryPattern(pattern);
+function filtered(file: OpenFile, { pattern, tailLines, until, format, signal }: Reading) {
+  const ofEntries = pattern && entryPattern(pattern, format);
   const isTail = tailLines !== undefined && pattern === undefined && until === undefined;
   const stages = [
     ...(file.isPacked ? ['gzip -dc'] : []),
@@ -92,11 +93,10 @@ async function* contentOf({ handle, sizeBytes, isPacked }: OpenFile): AsyncGener
   });
 }
 
-function lineOf(entry: string, source: number): Line | undefined {
-  const { log, stream, time = '' } = parseEntry(entry);
-  const at = fixedTime(time);
-  if (log === undefined || !TIME.test(at)) return undefined;
+function lineOf(entry: LogEntry | undefined, source: number): Line | undefined {
+  if (entry === undefined || !TIME.test(entry.time)) return undefined;
+  const { time, stream, text: log } = entry;
   // Strip the line ending, which is `\r\n` if the container has a terminal.
   const text = log.slice(0, log.length - (log.endsWith('\r\n') ? 2 : Number(log.endsWith('\n'))));
-  return { type: 'line', source, time: at, stream: stream === 'stderr' ? stream : 'stdout', text };
+  return { type: 'line', source, time, stream, text };
 }

@@ -1,7 +1,7 @@
 /** The container runtime port on containerd's CRI services. */
 
-import { mkdir, readFile } from 'node:fs/promises';
-import { dirname, join } from 'node:path';
+import { readFile } from 'node:fs/promises';
+import { join } from 'node:path';
 import type {
   ExecOptions,
   ExecSession,
@@ -74,7 +74,7 @@ export class ContainerdRuntime implements ContainerRuntime {
     this.#clock = clock;
     this.#logRoot = logRoot;
     this.#events = new CriEvents({ cri, clock, random });
-    this.#logs = new CriLogs({ cri, clock, events: this.#events }, logRotation);
+    this.#logs = new CriLogs({ cri, clock, events: this.#events }, { logRoot, logRotation });
     this.#containers = new CriContainers({ cri, clock, logs: this.#logs });
     this.#network = new CriNetwork(cri, clock);
     this.#images = new CriImages(cri, options);
@@ -128,6 +128,8 @@ export class ContainerdRuntime implements ContainerRuntime {
     listener: { onConnected(): void; onEvent(event: ContainerEvent): void },
     signal: AbortSignal,
   ): Promise<void> {
+    // Only the pod agent watches, so no other process rotates the same logs.
+    this.#logs.maintain(label, signal);
     return this.#events.watch(label, listener, signal);
   }
 
@@ -140,7 +142,7 @@ export class ContainerdRuntime implements ContainerRuntime {
     const create = () =>
       call(`creating the container ${name}`, signal, async (options) => {
         const { containerId } = await this.cri.runtime.createContainer(message, options);
-        await mkdir(dirname(logPath), { recursive: true, mode: 0o755 });
+        await this.#logs.prepare(containerId, logPath);
         return containerId;
       });
     try {

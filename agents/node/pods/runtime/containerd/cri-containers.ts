@@ -87,7 +87,7 @@ export class CriContainers {
     await callUnlessAbsent('removing the container', signal, (options) =>
       this.#cri.removeContainer({ containerId: id }, options),
     );
-    await this.#deps.logs.remove(found.status.logPath);
+    await this.#deps.logs.remove(id, found.status.logPath);
     const { sandboxID = '' } = found.info;
     const state = sandboxID && (await this.sandbox(sandboxID, signal))?.status.state;
     if (state === PodSandboxState.SANDBOX_NOTREADY) await this.#removeIfEmpty(sandboxID, signal);

@@ -37,7 +37,6 @@ import type {
   SeLinuxLabels,
 } from '../../ports.ts';
 import { withheldCapabilities } from '../capabilities.ts';
-import { dockerLogs } from '../logs/log-reader.ts';
 import { LOG_ROTATION, type LogRotation, type RuntimeOptions } from '../options.ts';
 import { hasNamedPage } from '../pull-failure.ts';
 import { busyboxTar } from '../sandbox-image.ts';
@@ -47,6 +46,7 @@ import { dockerMessage, runtimeError, statusCodeOf } from './docker-errors.ts';
 import { watchEvents } from './docker-events.ts';
 import { attachSession, execSession, execToEnd } from './docker-exec.ts';
 import { inspectionOf, stateOf } from './docker-inspection.ts';
+import { dockerLogs } from './docker-logs.ts';
 import { pullImage, restoreName } from './docker-pull.ts';
 import { createBody, imitatesPrivileged, limitsConfig, stopTimeout } from './docker-request.ts';
 import { hostDevices } from './host-devices.ts';

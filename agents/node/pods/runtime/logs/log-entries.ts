@@ -1,70 +1,39 @@
-/** Entries of a log as Docker's json-file driver writes them: a line each, `{"log":"text\n","stream":"stdout","time":"..."}`. Pure. */
+/** What the formats of log files have in common: each line of a file is one entry. Pure. */
 
-export type EntryOptions = {
-  /** Entries before this time are left out; wall time. */
-  readonly sinceMs?: number;
-  /** Prefix each line with its time, in nanoseconds. */
-  readonly timestamps?: boolean;
+export type LogEntry = {
+  /** In the form of `fixedTime`. */
+  readonly time: string;
+  readonly stream: 'stdout' | 'stderr';
+  /** Ends with a newline, unless it is a piece of a line that goes on in the stream's next entry. */
+  readonly text: string;
 };
 
-type Entry = { readonly log?: string; readonly stream?: string; readonly time?: string };
+export type LogFormat = {
+  /** The encoding in which an entry's text keeps every byte that the file has stored. */
+  readonly encoding: 'utf8' | 'latin1';
+  /**
+   * How long a file must be quiet before it counts as complete, after its rotation or the
+   * container's exit. 0 if the runtime closes the file first.
+   */
+  readonly settleMs: number;
+  /** Parses a line of a file. Undefined if it is damaged. */
+  parse(raw: string): LogEntry | undefined;
+  /** Pieces of a pattern for `grep -E` that find a message in its entry. */
+  readonly around: {
+    /** What directly precedes and follows the message. */
+    readonly start: string;
+    readonly end: string;
+    /** Put before and after the pattern, these keep it from matching in the entry's time. */
+    readonly before: string;
+    readonly after: string;
+  };
+  /** The folder, relative to a log file, that holds the runtime's logs and that no shipper reads. */
+  readonly root: string;
+};
 
-const BACKSLASH = 0x5c;
-const LINE_END = Buffer.from('\\n","stream":"');
-const ENTRY_START = '{"log":"';
 const FRACTION_DIGITS = 9;
 
-/** Whether an entry ends its line. Long lines are cut into several entries, of which only the last one does. */
-export function endsLine(raw: Buffer): boolean {
-  const at = raw.lastIndexOf(LINE_END);
-  if (at < 0) return false;
-  // An odd number of preceding backslashes means that the backslash is itself escaped, and the `n`
-  // is an ordinary letter.
-  let before = at;
-  while (before > 0 && raw[before - 1] === BACKSLASH) before--;
-  return (at - before) % 2 === 0;
-}
-
-/** Formats entries as log text. */
-export class EntryText {
-  readonly #since: string;
-  readonly #timestamps: boolean;
-  #atLineStart = true;
-
-  constructor({ sinceMs, timestamps = false }: EntryOptions) {
-    this.#since = sinceMs === undefined ? '' : fixedTime(new Date(sinceMs).toISOString());
-    this.#timestamps = timestamps;
-  }
-
-  /** The text of an entry; empty when it is too old, or damaged. */
-  of(raw: string): string {
-    const { log = '', time = '' } = parseEntry(raw);
-    if (log === '') return '';
-    const at = fixedTime(time);
-    if (at < this.#since) return '';
-    const stamp = this.#timestamps && this.#atLineStart ? `${at} ` : '';
-    this.#atLineStart = log.endsWith('\n');
-    return stamp + log;
-  }
-}
-
-/**
- * Parses an entry; returns an empty object if it is damaged. A power cut may leave an entry
- * unfinished, and the next entry then follows on the same line.
- */
-export function parseEntry(raw: string): Entry {
-  for (const start of [0, raw.lastIndexOf(ENTRY_START)]) {
-    if (start < 0) continue;
-    try {
-      return JSON.parse(raw.slice(start)) as Entry;
-    } catch {
-      // Retry from the last start of an entry, then skip the line.
-    }
-  }
-  return {};
-}
-
-/** Pads the fraction, so that times compare as strings: Docker drops trailing zeros. */
+/** Pads the fraction of a time in UTC, so that times compare as strings: Go drops trailing zeros. */
 export function fixedTime(time: string): string {
   const [seconds = '', fraction = ''] = time.replace(/Z$/, '').split('.');
   return `${seconds}.${fraction.padEnd(FRACTION_DIGITS, '0')}Z`;

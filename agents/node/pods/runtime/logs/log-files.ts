@@ -1,15 +1,14 @@
 /**
- * The rotated files of Docker's json-file driver: `<path>` is current, `<path>.1` is the previous
- * one, and so on, with `.gz` if the daemon compresses them. An open file stays readable after it is
+ * The files of a container's log, on any runtime: `<path>` is current, `<path>.1` is the previous
+ * one, and so on, with `.gz` if the runtime compresses them. An open file stays readable after it is
  * renamed or deleted.
  */
 
-import { type FileHandle, mkdtemp, open, rm, stat } from 'node:fs/promises';
+import { type FileHandle, mkdtemp, open, readdir, rm, stat } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { basename, dirname, join } from 'node:path';
 import { createGunzip } from 'node:zlib';
 import { ifMissing } from '../../../../../src/lib/missing-files.ts';
-import { endsLine } from './log-entries.ts';
 
 export type LogFile = {
   readonly handle: FileHandle;
@@ -18,13 +17,28 @@ export type LogFile = {
   readonly sizeBytes: number;
 };
 
-const BLOCK_BYTES = 64 * 1024;
-const NEWLINE = 0x0a;
+/** `age`: 0 for the current file, 1 for the previous one. */
+export type LogFileName = {
+  readonly path: string;
+  readonly age: number;
+  readonly isPacked: boolean;
+};
+
 /** During a rotation one name can be missing, so only two missing names in a row end the list. */
 const MISSING_MAX = 2;
 
 /** Longer than any entry, so that it includes a timestamp. */
 const HEAD_BYTES = 64 * 1024;
+
+/** Lists the files of the log whose current file is `path`, in no order. */
+export async function listLogFiles(path: string): Promise<LogFileName[]> {
+  const names = await readdir(dirname(path)).catch(ifMissing([]));
+  return names.flatMap((name) => {
+    const [, base, age = '0', suffix] = /^(.+?)(?:\.(\d+)(\.gz)?)?$/.exec(name) ?? [];
+    if (base !== basename(path)) return [];
+    return { path: join(dirname(path), name), age: Number(age), isPacked: suffix !== undefined };
+  });
+}
 
 /** Opens every file there is, the oldest first. The caller closes them. */
 export async function openLogFiles(path: string): Promise<LogFile[]> {
@@ -74,54 +88,6 @@ export async function openNextLogFile(path: string, file: LogFile): Promise<LogF
 
 export async function closeLogFiles(files: readonly LogFile[]): Promise<void> {
   await Promise.all(files.map(({ handle }) => handle.close().catch(() => {})));
-}
-
-/** The file and offset at which the last `lines` lines begin. */
-export async function tailStart(
-  files: readonly LogFile[],
-  lines: number,
-): Promise<{ readonly file: number; readonly offset: number }> {
-  let left = lines;
-  // The newest entry counts as a line also when its line has not ended yet.
-  let counts = true;
-  for (const [file, log] of [...files.entries()].reverse()) {
-    for await (const { raw, endsAt } of entriesBackwards(log)) {
-      if (counts || endsLine(raw)) {
-        if (left === 0) return { file, offset: endsAt };
-        left--;
-      }
-      counts = false;
-    }
-  }
-  return { file: 0, offset: 0 };
-}
-
-async function* entriesBackwards({
-  handle,
-  sizeBytes,
-}: LogFile): AsyncGenerator<{ readonly raw: Buffer; readonly endsAt: number }> {
-  let position = sizeBytes;
-  let bytes = Buffer.alloc(0);
-  for (;;) {
-    let end = bytes.length;
-    while (end > 1) {
-      // Start at `end - 2` to skip the newline that ends the entry itself.
-      const before = bytes.lastIndexOf(NEWLINE, end - 2);
-      if (before < 0) break;
-      yield { raw: bytes.subarray(before + 1, end), endsAt: position + end };
-      end = before + 1;
-    }
-    bytes = bytes.subarray(0, end);
-    if (position === 0) {
-      if (end > 0) yield { raw: bytes, endsAt: end };
-      return;
-    }
-    const from = Math.max(0, position - BLOCK_BYTES);
-    const block = Buffer.alloc(position - from);
-    const { bytesRead } = await handle.read(block, 0, block.length, from);
-    bytes = Buffer.concat([block.subarray(0, bytesRead), bytes]);
-    position = from;
-  }
 }
 
 /**

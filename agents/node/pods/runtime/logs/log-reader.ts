@@ -1,21 +1,18 @@
 /**
  * Reads a container's log files with backpressure, holding one block at most. Following continues
- * across rotations, where Docker's own follower loses lines.
+ * across rotations.
  */
 
 import { watch } from 'node:fs';
 import { dirname } from 'node:path';
-import type Docker from 'dockerode';
 import type { LogOptions } from '../../../../../src/contracts/container-streams.ts';
-import { confirmExit } from '../docker/confirm-exit.ts';
-import { EntryText } from './log-entries.ts';
-import {
-  closeLogFiles,
-  type LogFile,
-  openLogFiles,
-  openNextLogFile,
-  tailStart,
-} from './log-files.ts';
+import { sleep } from '../../../../../src/lib/async.ts';
+import { systemClock } from '../../../../../src/lib/clock.ts';
+import { EntryText } from './entry-text.ts';
+import type { LogFormat } from './log-entries.ts';
+import { closeLogFiles, type LogFile, openLogFiles, openNextLogFile } from './log-files.ts';
+import { formatNameOf, logFormat } from './log-formats.ts';
+import { tailStart } from './log-tail.ts';
 
 export type ReadLogOptions = {
   readonly sinceMs?: number;
@@ -26,10 +23,33 @@ export type ReadLogOptions = {
   readonly ended?: Promise<void>;
 };
 
+/** How far a file has been read. `rest` is an incomplete last entry. */
+type Cursor = { readonly file: LogFile; offset: number; rest: Buffer };
+
 const BLOCK_BYTES = 64 * 1024;
 const NEWLINE = 0x0a;
 /** Longer entries are corrupt, and dropped. */
 const ENTRY_BYTES_MAX = 1024 * 1024;
+
+/** Translates the options of a request. `endOf` provides `ended`, and is called only to follow. */
+export function readOptionsOf(
+  options: Omit<LogOptions, 'previous'>,
+  endOf: () => Promise<void>,
+): ReadLogOptions {
+  const { follow = false, sinceTime, sinceSeconds } = options;
+  const sinceMs =
+    sinceTime === undefined
+      ? sinceSeconds && Math.max(0, Date.now() - sinceSeconds * 1000)
+      : Date.parse(sinceTime);
+  const ended = follow ? endOf() : undefined;
+  // The reader reports the failure, but there is none if the log cannot be opened.
+  ended?.catch(() => {});
+  return {
+    ...(options as Pick<ReadLogOptions, 'timestamps' | 'tailLines' | 'limitBytes'>),
+    ...(sinceMs ? { sinceMs } : {}),
+    ...(ended ? { ended } : {}),
+  };
+}
 
 /** The text of the log whose newest file is `path`. Files are open until the reader returns, or the signal fires. */
 export async function readLog(
@@ -52,19 +72,22 @@ export async function readLog(
 
 class Reader {
   readonly #path: string;
+  readonly #format: LogFormat;
   readonly #options: ReadLogOptions;
+  /** Absent unless the log is followed. */
   readonly #changes: Changes | undefined;
-  readonly #text: EntryText;
-  #files: LogFile[] = [];
-  #offset = 0;
-  /** An incomplete last entry. */
-  #rest = Buffer.alloc(0);
+  #text: EntryText;
+  /** The file that is being read, and the later ones. */
+  #cursors: Cursor[] = [];
+  /** A follower keeps the previous file, so that an entry which is written very late is not lost. */
+  #previous: Cursor | undefined;
   #ended: boolean;
   #closed = false;
   #failure: Error | undefined;
 
   constructor(path: string, options: ReadLogOptions, changes: Changes | undefined) {
     this.#path = path;
+    this.#format = logFormat(formatNameOf(path));
     this.#options = options;
     this.#changes = changes;
     this.#text = new EntryText(options);
@@ -81,17 +104,19 @@ class Reader {
 
   async open(): Promise<void> {
     const { tailLines } = this.#options;
-    this.#files = await openLogFiles(this.#path);
+    const files = await openLogFiles(this.#path);
+    this.#cursors = files.map(cursorAtStart);
     if (tailLines === undefined) return;
-    const { file, offset } = await tailStart(this.#files, tailLines);
-    await closeLogFiles(this.#files.splice(0, file));
-    this.#offset = offset;
+    const { file, offset, skippedLines } = await tailStart(files, this.#format, tailLines);
+    this.#text = new EntryText(this.#options, skippedLines);
+    await closeCursors(this.#cursors.splice(0, file));
+    if (this.#cursors[0]) this.#cursors[0].offset = offset;
   }
 
   async close(): Promise<void> {
     this.#closed = true;
     this.#changes?.close();
-    await closeLogFiles(this.#files.splice(0));
+    await closeCursors([this.#previous, ...this.#cursors.splice(0)]);
   }
 
   async *text(): AsyncGenerator<Uint8Array> {
@@ -100,14 +125,19 @@ class Reader {
         // Captured before reading, so that a concurrent write or exit causes another round.
         const [seen, ended] = [this.#changes?.count ?? 0, this.#ended];
         // A container that has written nothing yet has no file.
-        if (this.#files.length === 0) this.#files = await openLogFiles(this.#path);
-        yield* this.#toEnd();
-        if (await this.#hasNextFile()) {
-          // A rotated file is complete: read the rest.
-          yield* this.#toEnd();
+        if (this.#cursors.length === 0)
+          this.#cursors = (await openLogFiles(this.#path)).map(cursorAtStart);
+        yield* this.#toEnd(this.#previous);
+        yield* this.#toEnd(this.#cursors[0]);
+        const hasNext = await this.#hasNextFile();
+        if (hasNext || ended) yield* this.#rest();
+        if (hasNext) {
           this.#leaveFile();
-        } else if (ended) break;
-        else await this.#changes?.after(seen);
+          continue;
+        }
+        yield* this.#encoded(this.#text.flush());
+        if (ended) break;
+        await this.#changes?.after(seen);
       }
       if (this.#failure !== undefined && !this.#closed) throw this.#failure;
     } finally {
@@ -117,52 +147,77 @@ class Reader {
 
   /** Opens the file after the current one, if there is one by now. */
   async #hasNextFile(): Promise<boolean> {
-    const [current, next] = this.#files;
+    const [current, next] = this.#cursors;
     if (next !== undefined) return true;
-    if (current === undefined || this.#options.ended === undefined) return false;
-    const found = await openNextLogFile(this.#path, current);
-    if (found !== undefined) this.#files.push(found);
+    if (current === undefined || this.#changes === undefined) return false;
+    const found = await openNextLogFile(this.#path, current.file);
+    if (found !== undefined) this.#cursors.push(cursorAtStart(found));
     return found !== undefined;
   }
 
-  #leaveFile(): void {
-    void closeLogFiles(this.#files.splice(0, 1));
-    this.#offset = 0;
-    this.#rest = Buffer.alloc(0);
-  }
-
-  /** Reads the current file to its end. */
-  async *#toEnd(): AsyncGenerator<Uint8Array> {
-    const [file] = this.#files;
-    if (file === undefined) return;
-    const follows = this.#options.ended !== undefined;
+  /** Reads what a followed file has got up to its rotation, or up to the container's exit. */
+  async *#rest(): AsyncGenerator<Uint8Array> {
+    const [cursor, next] = this.#cursors;
+    if (cursor === undefined || this.#changes === undefined) return;
+    const { settleMs } = this.#format;
+    // The creation of the next file marks the rotation. The time is 0 if it is not stored.
+    const rotatedAtMs = (await next?.file.handle.stat())?.birthtimeMs || Date.now();
+    let waitMs = Math.min(settleMs, rotatedAtMs + settleMs - Date.now());
     for (;;) {
-      // Unless following, stop at the size that the file had when it was opened. A log that grows
-      // as fast as it is read would otherwise never end.
-      const room = follows ? BLOCK_BYTES : Math.min(BLOCK_BYTES, file.sizeBytes - this.#offset);
-      if (room <= 0) return;
-      const block = Buffer.allocUnsafe(room);
-      const { bytesRead } = await file.handle.read(block, 0, room, this.#offset);
-      if (bytesRead === 0) return;
-      this.#offset += bytesRead;
-      const text = this.#take(block.subarray(0, bytesRead));
-      if (text !== '') yield Buffer.from(text);
+      const { offset } = cursor;
+      if (waitMs > 0) await sleep(waitMs, systemClock);
+      yield* this.#toEnd(cursor);
+      // After a failure the container may still run, and its log never become quiet.
+      if (settleMs === 0 || cursor.offset === offset || this.#failure) return;
+      waitMs = settleMs;
     }
   }
 
-  #take(block: Buffer): string {
-    const bytes = this.#rest.length === 0 ? block : Buffer.concat([this.#rest, block]);
+  #leaveFile(): void {
+    const left = this.#cursors.shift();
+    const mayGrow = this.#changes !== undefined && this.#format.settleMs > 0;
+    void closeCursors([mayGrow ? this.#previous : left]);
+    if (mayGrow) this.#previous = left;
+  }
+
+  async *#toEnd(cursor: Cursor | undefined): AsyncGenerator<Uint8Array> {
+    while (cursor !== undefined && !this.#closed) {
+      const { file, offset } = cursor;
+      // Unless following, stop at the size that the file had when it was opened. A log that grows
+      // as fast as it is read would otherwise never end.
+      const room = this.#changes ? BLOCK_BYTES : Math.min(BLOCK_BYTES, file.sizeBytes - offset);
+      if (room <= 0) return;
+      const block = Buffer.allocUnsafe(room);
+      const { bytesRead } = await file.handle.read(block, 0, room, offset);
+      if (bytesRead === 0) return;
+      cursor.offset += bytesRead;
+      yield* this.#encoded(this.#take(cursor, block.subarray(0, bytesRead)));
+    }
+  }
+
+  #take(cursor: Cursor, block: Buffer): string {
+    const bytes = cursor.rest.length === 0 ? block : Buffer.concat([cursor.rest, block]);
     const end = bytes.lastIndexOf(NEWLINE) + 1;
     // Copied, so that the block can be freed.
-    this.#rest = Buffer.from(bytes.subarray(end));
-    if (this.#rest.length > ENTRY_BYTES_MAX) this.#rest = Buffer.alloc(0);
+    cursor.rest = Buffer.from(bytes.subarray(end));
+    if (cursor.rest.length > ENTRY_BYTES_MAX) cursor.rest = Buffer.alloc(0);
     let text = '';
-    for (const raw of bytes.toString('utf8', 0, end).split('\n')) {
-      if (raw !== '') text += this.#text.of(raw);
+    for (const raw of bytes.toString(this.#format.encoding, 0, end).split('\n')) {
+      const entry = raw === '' ? undefined : this.#format.parse(raw);
+      if (entry) text += this.#text.of(entry);
     }
     return text;
   }
+
+  #encoded(text: string): Uint8Array[] {
+    return text === '' ? [] : [Buffer.from(text, this.#format.encoding)];
+  }
 }
+
+const cursorAtStart = (file: LogFile): Cursor => ({ file, offset: 0, rest: Buffer.alloc(0) });
+
+const closeCursors = (cursors: readonly (Cursor | undefined)[]): Promise<void> =>
+  closeLogFiles(cursors.flatMap((cursor) => cursor?.file ?? []));
 
 /** Counts the changes in a directory, and waits for the next one. */
 class Changes {
@@ -205,45 +260,4 @@ async function* truncate(
     left -= chunk.length;
     if (left <= 0) return;
   }
-}
-
-/**
- * The container's stdout and stderr in the order written. Docker provides the path and the exit;
- * the files are read directly.
- */
-export async function dockerLogs(
-  docker: Docker,
-  id: string,
-  options: Omit<LogOptions, 'previous'>,
-  signal: AbortSignal,
-): Promise<AsyncIterable<Uint8Array>> {
-  const container = docker.getContainer(id);
-  const { LogPath } = await container.inspect({ abortSignal: signal });
-  if (!LogPath) throw new Error('the container has no log file');
-  const { follow = false, sinceTime, sinceSeconds } = options;
-  const sinceMs =
-    sinceTime === undefined
-      ? sinceSeconds && Math.max(0, Date.now() - sinceSeconds * 1000)
-      : Date.parse(sinceTime);
-  const ended = follow ? endOf(container, signal) : undefined;
-  // The reader reports the failure, but there is none if the log cannot be opened.
-  ended?.catch(() => {});
-  return readLog(
-    LogPath,
-    {
-      ...(options as Pick<ReadLogOptions, 'timestamps' | 'tailLines' | 'limitBytes'>),
-      ...(sinceMs ? { sinceMs } : {}),
-      ...(ended ? { ended } : {}),
-    },
-    signal,
-  );
-}
-
-/**
- * Resolves when the container has exited. The log is complete by then: Docker closes it before it
- * reports the exit. Rejects if the daemon is lost first.
- */
-async function endOf(container: Docker.Container, signal: AbortSignal): Promise<void> {
-  await container.wait({ abortSignal: signal }).catch(() => {});
-  if (!signal.aborted) await confirmExit(container);
 }

@@ -3,9 +3,8 @@ import { tmpdir } from 'node:os';
 import { gzipSync } from 'node:zlib';
 import type Docker from 'dockerode';
 import t, { type Test } from 'tap';
-import { EntryText, endsLine } from '../../../../../agents/node/pods/runtime/logs/log-entries.ts';
+import { dockerLogs } from '../../../../../agents/node/pods/runtime/docker/docker-logs.ts';
 import {
-  dockerLogs,
   type ReadLogOptions,
   readLog,
 } from '../../../../../agents/node/pods/runtime/logs/log-reader.ts';
@@ -59,24 +58,6 @@ async function textOf(source: AsyncIterable<Uint8Array>): Promise<string> {
 const never = new AbortController().signal;
 const read = async ({ path }: Writer, options: ReadLogOptions = {}) =>
   textOf(await readLog(path, options, never));
-
-t.test(
-  'logs: an entry ends its line if its text ends with a newline, not with a backslash and an n',
-  async (t) => {
-    const raw = (log: string) => Buffer.from(JSON.stringify({ log, stream: 'stdout', time: '' }));
-    t.ok(endsLine(raw('a\n')));
-    t.notOk(endsLine(raw('a')));
-    t.notOk(endsLine(raw('a\\n')));
-    t.ok(endsLine(raw('a\\\n')));
-    t.notOk(endsLine(raw('\n","stream":"')));
-  },
-);
-
-t.test('logs: a torn entry costs itself only', async (t) => {
-  const text = new EntryText({});
-  t.equal(text.of('{"log":"lost\\n","str{"log":"kept\\n","stream":"stdout","time":"x"}'), 'kept\n');
-  t.equal(text.of('\0\0\0'), '');
-});
 
 t.test('logs: the tail counts lines over rotated files, and long lines once', async (t) => {
   const writer = await writerOf(t, 3);
