@@ -5,11 +5,16 @@ import { AttachmentFiles } from '../../../../agents/node/network/attachments.ts'
 import type { CniConfig } from '../../../../agents/node/network/cni.ts';
 import { LastAddresses } from '../../../../agents/node/network/last-addresses.ts';
 import { createPodNetwork } from '../../../../agents/node/network/pod-network.ts';
+import { repairReservations } from '../../../../agents/node/network/reservations.ts';
 import { SkeinError } from '../../../../src/lib/errors.ts';
 import { silentLogger } from '../../../../src/lib/logger.ts';
 import { testdir } from '../../../support/testdir.ts';
 
-const CONFIG: CniConfig = { cniVersion: '1.0.0', name: 'net', plugins: [{ type: 'ptp' }] };
+const CONFIG: CniConfig = {
+  cniVersion: '1.0.0',
+  name: 'net',
+  plugins: [{ type: 'ptp', ipam: { type: 'host-local' } }],
+};
 const PORT: HostPort = { containerPort: 80, hostPort: 8080, protocol: 'TCP' };
 const { signal } = new AbortController();
 
@@ -58,6 +63,7 @@ function world(t: Test) {
         },
       },
       config: async () => CONFIG,
+      directories: { confDir: '/etc/cni/net.d', binDirs: ['/opt/cni/bin'] },
       publish: async ({ containerId, namespace, name }, ip, ports) => {
         calls.push(
           `publish ${containerId} of ${namespace}/${name} ${ip} ${ports.map(({ hostPort }) => hostPort).join(',')}`,
@@ -279,4 +285,54 @@ t.test('last-addresses: the latest pods are remembered, the oldest forgotten', a
   t.strictSame(await again.of('u44'), ['10.0.44.1']);
   await writeFile(path, '{"u1": 7, ');
   t.strictSame(await new LastAddresses(path).of('u1'), [], 'a damaged book is an empty one');
+});
+
+const addedByRuntime = (address: string) => ({ byRuntime: { result: { ips: [{ address }] } } });
+
+t.test("pod-network: the runtime's ADD is stored, and not repeated", async (t) => {
+  const { open, calls, results } = world(t);
+  const network = open();
+  const sandbox = target('a', addedByRuntime('10.244.0.9/24'));
+  t.same(await network.attach(sandbox, signal), { ips: ['10.244.0.9'] });
+  t.same(calls, []);
+  await open().detach(sandbox, signal);
+  t.same(results, ['10.244.0.9/24']);
+});
+
+t.test("pod-network: the runtime's ADD is redone if the pod needs more", async (t) => {
+  const { open, calls } = world(t);
+  const network = open();
+  const attach = async (id: string, more: Partial<PodNetworkTarget>) => {
+    calls.length = 0;
+    const { ips } = await network.attach(target(id, more), signal);
+    return [ips[0], ...calls];
+  };
+  await attach('old', { podUid: 'same', ...addedByRuntime('10.244.0.9/24') });
+  await network.detach(target('old'), signal);
+  t.same(await attach('new', { podUid: 'same', ...addedByRuntime('10.244.0.10/24') }), [
+    '10.244.0.9',
+    'del new /run/netns/x',
+    'add new ptp asking 10.244.0.9',
+  ]);
+  const shaped = { bandwidth: { egressBits: 8_000 }, ...addedByRuntime('10.244.0.11/24') };
+  t.match(await attach('slow', shaped), [/./, /^del slow/, 'add slow ptp,bandwidth']);
+  t.match(await attach('adopted', { byRuntime: {} }), [/./, /^del adopted/, 'add adopted ptp']);
+});
+
+t.test("pod-network: an address is no leak while the runtime's ADD is expected", async (t) => {
+  const { open, stateDir } = world(t);
+  const network = open();
+  await writeFile(`${stateDir}/10.244.0.9`, 'unknown\r\neth0');
+  const repair = () =>
+    repairReservations(
+      stateDir,
+      () => network.attached(),
+      () => network.isExpecting(),
+    );
+  {
+    using expected = await network.expect();
+    t.match(expected.network, { name: CONFIG.name, confDir: '/etc/cni/net.d' });
+    t.same((await repair()).remove, []);
+  }
+  t.same((await repair()).remove, ['10.244.0.9']);
 });

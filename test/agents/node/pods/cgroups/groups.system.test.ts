@@ -6,14 +6,16 @@ import type { Pod } from '../../../../../agents/common/kinds.ts';
 import { createControlGroups } from '../../../../../agents/node/pods/cgroups/groups.ts';
 import { Hierarchies } from '../../../../../agents/node/pods/cgroups/hierarchies.ts';
 import { LABEL } from '../../../../../agents/node/pods/common/labels.ts';
-import { createDockerRuntime } from '../../../../../agents/node/pods/runtime/docker/docker-runtime.ts';
 import { systemMounter } from '../../../../../agents/node/pods/volumes/mounter.ts';
 import { silentLogger } from '../../../../../src/lib/logger.ts';
-import { startDockerd, until } from '../../../../support/dockerd.ts';
+import { until } from '../../../../support/dockerd.ts';
+import { enterOwnNetwork } from '../../../../support/own-network.ts';
+import { startRuntime } from '../../../../support/runtime.ts';
 import { isReady, TestNode } from '../support/cluster.ts';
 import { execIn, shell } from '../support/streams.ts';
 import { containerId } from '../support/world.ts';
 
+enterOwnNetwork(import.meta.filename);
 t.setTimeout(120_000);
 
 const ROOT = `/skein-test-${process.pid}`;
@@ -24,13 +26,13 @@ const [TREE, MEMORY_LIMIT, NO_SWAP] = existsSync(`${BASE}/cgroup.controllers`)
   : [`${BASE}/memory`, 'memory.limit_in_bytes', 'memory.swappiness'];
 const GRACE = { terminationGracePeriodSeconds: 1 };
 
-const dockerd = await startDockerd();
+const daemon = await startRuntime();
+const { runtime } = daemon;
 t.teardown(async () => {
-  await dockerd.stop();
+  await daemon.stop();
   await new Hierarchies().remove(ROOT);
 });
-await dockerd.importBusybox('busybox:1');
-const runtime = createDockerRuntime({ socketPath: dockerd.socketPath });
+await daemon.importBusybox('busybox:1');
 const node = await TestNode.start({
   runtime,
   mounter: systemMounter,
@@ -115,9 +117,9 @@ t.test('cgroups: a container without a memory limit does not swap', async (t) =>
 t.test('cgroups: an adopted sandbox gets its OOM score without a restart', async (t) => {
   await node.run('adopted', { ...GRACE, containers: [sleeper({})] });
   const before = await node.podUntil('adopted', 'is ready', isReady);
-  const { Config } = await dockerd.docker.getContainer(containerId(before)).inspect();
-  const sandbox = dockerd.docker.getContainer(Config.Labels[LABEL.sandboxId] ?? '');
-  const score = `/proc/${(await sandbox.inspect()).State.Pid}/oom_score_adj`;
+  const { signal } = new AbortController();
+  const sandboxId = (await runtime.inspect(containerId(before), signal))?.labels[LABEL.sandboxId];
+  const score = `/proc/${(await runtime.inspect(sandboxId ?? '', signal))?.pid}/oom_score_adj`;
   // -998, or 0 on a machine that withholds CAP_SYS_RESOURCE.
   const proper = readFileSync(score, 'utf8');
   await node.restartAgent({}, () => writeFileSync(score, '1'));

@@ -4,12 +4,14 @@ import { totalmem } from 'node:os';
 import t from 'tap';
 import type { Pod } from '../../../../../agents/common/kinds.ts';
 import { Hierarchies } from '../../../../../agents/node/pods/cgroups/hierarchies.ts';
-import { createDockerRuntime } from '../../../../../agents/node/pods/runtime/docker/docker-runtime.ts';
 import { systemMounter } from '../../../../../agents/node/pods/volumes/mounter.ts';
-import { startDockerd, until } from '../../../../support/dockerd.ts';
+import { until } from '../../../../support/dockerd.ts';
+import { enterOwnNetwork } from '../../../../support/own-network.ts';
+import { startRuntime } from '../../../../support/runtime.ts';
 import { isReady, NODE, TestNode } from '../support/cluster.ts';
 import { shell } from '../support/streams.ts';
 
+enterOwnNetwork(import.meta.filename);
 t.setTimeout(180_000);
 
 const ROOT = `/skein-test-${process.pid}`;
@@ -17,14 +19,15 @@ const MIB = 2 ** 20;
 const PODS_MIB = 300;
 const GRACE = { terminationGracePeriodSeconds: 1 };
 
-const dockerd = await startDockerd();
+const daemon = await startRuntime();
+const { runtime } = daemon;
 t.teardown(async () => {
-  await dockerd.stop();
+  await daemon.stop();
   await new Hierarchies().remove(ROOT);
 });
-await dockerd.importBusybox('busybox:1');
+await daemon.importBusybox('busybox:1');
 const node = await TestNode.start({
-  runtime: createDockerRuntime({ socketPath: dockerd.socketPath }),
+  runtime,
   mounter: systemMounter,
   agent: {
     cgroupRoot: ROOT,

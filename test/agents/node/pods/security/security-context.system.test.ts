@@ -6,20 +6,25 @@ import { buffer } from 'node:stream/consumers';
 import t from 'tap';
 import { pack } from 'tar-stream';
 import type { Container, Pod } from '../../../../../agents/common/kinds.ts';
-import { createDockerRuntime } from '../../../../../agents/node/pods/runtime/docker/docker-runtime.ts';
+import { busyboxTar } from '../../../../../agents/node/pods/runtime/sandbox-image.ts';
 import { systemMounter } from '../../../../../agents/node/pods/volumes/mounter.ts';
-import { startDockerd } from '../../../../support/dockerd.ts';
+import { TEST_APPLETS } from '../../../../support/dockerd.ts';
+import { layeredImage } from '../../../../support/layered-image.ts';
+import { enterOwnNetwork } from '../../../../support/own-network.ts';
+import { startRuntime } from '../../../../support/runtime.ts';
 import { isReady, NODE, TestNode } from '../support/cluster.ts';
 import { logsOf, shell } from '../support/streams.ts';
 
+enterOwnNetwork(import.meta.filename);
 t.setTimeout(180_000);
 
-const dockerd = await startDockerd();
-t.teardown(() => dockerd.stop());
-await dockerd.importBusybox('busybox:1');
+const daemon = await startRuntime();
+const { runtime } = daemon;
+t.teardown(() => daemon.stop());
+await daemon.importBusybox('busybox:1');
 await addImageWithAccounts();
 const node = await TestNode.start({
-  runtime: createDockerRuntime({ socketPath: dockerd.socketPath }),
+  runtime,
   mounter: systemMounter,
 });
 t.teardown(() => node.stop());
@@ -38,10 +43,11 @@ async function addImageWithAccounts(): Promise<void> {
   files.entry({ name: 'groups' }, 'app:x:1000:\nmore:x:50000:other,app\nless:x:7:apple\n');
   files.entry({ name: 'etc/group', type: 'symlink', linkname: '../groups' });
   files.finalize();
-  const base = await dockerd.docker.createContainer({ Image: 'busybox:1', Cmd: ['true'] });
-  await base.putArchive(await buffer(files), { path: '/' });
-  await base.commit({ repo: 'accounts', tag: '1' });
-  await base.remove();
+  const { archive } = await layeredImage('accounts:1', [
+    await busyboxTar(TEST_APPLETS),
+    await buffer(files),
+  ]);
+  await daemon.load(archive);
 }
 
 const spec = (
@@ -142,7 +148,10 @@ t.test('security', async (t) => {
     t.has(status?.containerStatuses?.[0]?.user, { linux: { uid: 0, gid: 0 } });
     t.ok(status?.conditions?.every(({ observedGeneration }) => observedGeneration === 1));
     const { runtimeHandlers } = (await node.client.get('Node', { name: NODE }))?.status ?? {};
-    t.has(runtimeHandlers?.[0], { name: '', features: { userNamespaces: false } });
+    t.has(runtimeHandlers?.[0], {
+      name: '',
+      features: { userNamespaces: runtime.name !== 'docker' },
+    });
   });
 
   t.test('security: added capabilities that Docker drops are named in an event', async (t) => {
@@ -151,8 +160,8 @@ t.test('security', async (t) => {
     await node.run('hardened', spec('true', context));
     await node.eventUntil('hardened', 'Started', 60_000);
     const reasons = (await node.events('hardened')).map(({ reason }) => reason);
-    const { Version } = await dockerd.docker.version();
-    t.equal(reasons.includes('CapabilitiesDropped'), Version.startsWith('20.'));
+    const { version } = await runtime.info(new AbortController().signal);
+    t.equal(reasons.includes('CapabilitiesDropped'), version.startsWith('docker://20.'));
   });
 
   t.test('security: a missing Localhost profile is reported', async (t) => {

@@ -47,4 +47,4 @@ export const restarts = (pod: Pod | undefined) =>
 export const containersOf = async ({ runtime }: World, pod: string) =>
   runtime.list(`io.kubernetes.pod.name=${pod}`, new AbortController().signal);
 export const containerId = (pod: Pod | undefined) =>
-  pod?.status?.containerStatuses?.[0]?.containerID?.slice('docker://'.length) ?? '';
+  pod?.status?.containerStatuses?.[0]?.containerID?.split('://')[1] ?? '';

@@ -4,7 +4,6 @@ import { mkdir, readdir, readFile, statfs, symlink, writeFile } from 'node:fs/pr
 import { join } from 'node:path';
 import t from 'tap';
 import type { Pod } from '../../../../../agents/common/kinds.ts';
-import { createDockerRuntime } from '../../../../../agents/node/pods/runtime/docker/docker-runtime.ts';
 import { DetailsCollector } from '../../../../../agents/node/pods/usage/details.ts';
 import { UserFiles } from '../../../../../agents/node/pods/volumes/file-work.ts';
 import { systemMounter } from '../../../../../agents/node/pods/volumes/mounter.ts';
@@ -12,13 +11,16 @@ import { SubPaths } from '../../../../../agents/node/pods/volumes/sub-paths.ts';
 import { systemClock } from '../../../../../src/lib/clock.ts';
 import { runCommand } from '../../../../../src/lib/linux/command.ts';
 import { createLogger } from '../../../../../src/lib/logger.ts';
-import { startDockerd, until } from '../../../../support/dockerd.ts';
+import { until } from '../../../../support/dockerd.ts';
+import { enterOwnNetwork } from '../../../../support/own-network.ts';
+import { startRuntime } from '../../../../support/runtime.ts';
 import { isReady, NODE, TestNode } from '../support/cluster.ts';
 import { execIn, logsOf, shell } from '../support/streams.ts';
 import { startSwapper } from '../support/swapper.ts';
 import { directory, signal } from '../support/volumes.ts';
 import { sleeper } from '../support/world.ts';
 
+enterOwnNetwork(import.meta.filename);
 t.setTimeout(180_000);
 
 /** Reserved for the test of huge pages: a node without any refuses pods that ask for them. */
@@ -27,10 +29,10 @@ const reserved = await readFile(HUGE_PAGES, 'utf8');
 await writeFile(HUGE_PAGES, String(Number(reserved) + 2));
 t.teardown(() => writeFile(HUGE_PAGES, reserved));
 
-const dockerd = await startDockerd();
-t.teardown(() => dockerd.stop());
-await dockerd.importBusybox('busybox:1');
-const runtime = createDockerRuntime({ socketPath: dockerd.socketPath });
+const daemon = await startRuntime();
+const { runtime } = daemon;
+t.teardown(() => daemon.stop());
+await daemon.importBusybox('busybox:1');
 const node = await TestNode.start({
   runtime,
   mounter: systemMounter,

@@ -1,0 +1,98 @@
+/** A containerd whose version or settings do not suit the node. */
+
+import { mkdir, readdir, rm, symlink, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import t, { type Test } from 'tap';
+import { SANDBOX_IMAGE } from '../../../../../agents/node/pods/common/settings.ts';
+import { ContainerdRuntime } from '../../../../../agents/node/pods/runtime/containerd/containerd-runtime.ts';
+import { unlinkPlugins } from '../../../../../agents/node/pods/runtime/containerd/cri-network.ts';
+import { readDaemon } from '../../../../../agents/node/pods/runtime/containerd/daemon.ts';
+import { type ContainerdOptions, startContainerd } from '../../../../support/containerd.ts';
+import { until } from '../../../../support/dockerd.ts';
+import { runSandbox, scriptIn } from './requests.ts';
+
+t.setTimeout(120_000);
+t.jobs = 3;
+const { signal } = new AbortController();
+
+async function start(t: Test, options: ContainerdOptions) {
+  const containerd = await startContainerd(options);
+  const runtime = new ContainerdRuntime(containerd);
+  t.teardown(async () => {
+    runtime.cri.close();
+    await containerd.stop();
+  });
+  return { containerd, runtime };
+}
+
+t.test('containerd: version 1.6 is refused by name', async (t) => {
+  const { runtime } = await start(t, { daemon: 'unsupported' });
+  const refusal = { message: /^containerd 1\.6\.\S+ is not supported: install containerd 1\.7/ };
+  await t.rejects(runtime.info(signal), refusal);
+  await t.rejects(runtime.ensureSandboxImage(SANDBOX_IMAGE, signal), refusal);
+});
+
+t.test('containerd: without CRI the error names the setting', async (t) => {
+  const configure = (config: string) =>
+    `disabled_plugins = ["io.containerd.grpc.v1.cri"]\n${config}`;
+  const { runtime } = await start(t, { configure });
+  await t.rejects(runtime.info(signal), { message: /remove "cri" from disabled_plugins/ });
+});
+
+t.test('containerd: 1.7 refuses strict groups, which it would ignore', async (t) => {
+  const { containerd, runtime } = await start(t, { daemon: 'oldest' });
+  await containerd.importBusybox('busybox:1');
+  await runtime.ensureSandboxImage(SANDBOX_IMAGE, signal);
+  const request = scriptIn(await runSandbox(runtime), 'id', {
+    security: { hasStrictGroups: true },
+  });
+  await t.rejects(runtime.create(request, signal), { message: /supplementalGroupsPolicy: Strict/ });
+  t.equal((await runtime.info(signal)).lacksStrictGroups, true);
+});
+
+for (const daemon of ['newest', 'oldest'] as const) {
+  t.test(
+    `containerd (${daemon}): missing plugins are linked, and the result of ADD is known`,
+    async (t) => {
+      const configure = (config: string) =>
+        config.replace(/bin_dir = .*\n(\s*conf_dir = "(.*)\/net\.d")/, 'bin_dir = "$2/bin"\n$1');
+      const { containerd, runtime } = await start(t, { daemon, configure });
+      const { network, directory } = containerd;
+      await mkdir(join(directory, 'bin'), { recursive: true });
+      await symlink('/usr/lib/cni/loopback', join(directory, 'bin/loopback'));
+      await runtime.ensureSandboxImage(SANDBOX_IMAGE, signal);
+      await runtime.useNetwork(network, signal);
+      const { sandboxId } = await runSandbox(runtime);
+      t.match((await runtime.inspect(sandboxId, signal))?.cniResult, {
+        ips: [{ address: /^10\.244\.7\.\d+\/24$/, gateway: '10.244.7.1' }],
+        interfaces: [{ name: /^veth/ }, { name: 'eth0' }],
+      });
+      await runtime.remove(sandboxId, signal);
+      await unlinkPlugins((await readDaemon(runtime.cri, signal)).settings, network.binDirs);
+      t.same(await readdir(join(directory, 'bin')), ['loopback'], "the administrator's link stays");
+    },
+  );
+}
+
+t.test("containerd: no sandbox gets another network than the node's", async (t) => {
+  const { containerd, runtime } = await start(t, {});
+  const { network } = containerd;
+  await t.rejects(runtime.useNetwork({ ...network, confDir: '/etc/other' }, signal), {
+    message: `set --cni-conf-dir=${network.confDir}`,
+  });
+  const stock = join(network.confDir, '10-containerd-net.conflist');
+  await writeFile(
+    stock,
+    JSON.stringify({ cniVersion: '1.0.0', name: 'stock', plugins: [{ type: 'bridge' }] }),
+  );
+  await until('containerd has loaded the file', 30_000, async () => {
+    return (
+      (await readDaemon(runtime.cri, signal)).status.info['cniconfig']?.includes('"stock"') ?? false
+    );
+  });
+  await t.rejects(runtime.useNetwork(network, signal), {
+    message: /network "stock" instead of "skein"/,
+  });
+  await rm(stock);
+  await t.resolves(runtime.useNetwork(network, signal));
+});
