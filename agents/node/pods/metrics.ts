@@ -96,10 +96,11 @@ const PROBE_DURATION = histogram(
 );
 const PROBE_RESULTS = { success: 'successful', failure: 'failed', error: 'unknown' } as const;
 
-/** The CRI's name of each timed method. Sandboxes count as containers. */
+/** The CRI's name of each timed method. Only the start of a sandbox has a name of its own. */
 const RUNTIME_OPERATIONS: Partial<Record<keyof ContainerRuntime, string>> = {
   info: 'status',
   list: 'list_containers',
+  runSandbox: 'run_podsandbox',
   create: 'create_container',
   start: 'start_container',
   inspect: 'container_status',

@@ -208,7 +208,7 @@ export type ContainerInspection = {
     /** The runtime's name for the container, and the requested image. */
     readonly name: string;
     readonly image: string;
-    /** The current log file, and the directory of the writable layer. */
+    /** The current log file, and the directory of the writable layer if the runtime names it. */
     readonly logPath: string;
     readonly layerPath: string;
   };

@@ -260,7 +260,7 @@ function devicePath(id: string): string {
   return name === undefined ? id : `/dev/${name}`;
 }
 
-/** With the containerd image store, only the container's root mount names its writable layer. */
+/** With containerd, also as Docker's image store, only the container's root mount names its writable layer. */
 function layerPathOf({ kept, pid }: ContainerInspection): string {
   if (kept === undefined) return '';
   return kept.layerPath || upperDirOfRoot(kernelTextOrNone(`/proc/${pid}/mountinfo`));

@@ -47,7 +47,6 @@ import {
   containerSummary,
   sandboxInspection,
   sandboxSummary,
-  upperDirectoryIn,
 } from './cri-status.ts';
 import { attachSession, execSession, execToEnd } from './cri-streams.ts';
 import { readDaemon, readInfo, supportedVersion } from './daemon.ts';
@@ -172,15 +171,7 @@ export class ContainerdRuntime implements ContainerRuntime {
       const cniResult = inspection.pid > 0 ? await this.#network.resultOf(id) : undefined;
       return { ...inspection, ...(cniResult && { cniResult }) };
     }
-    if (found === undefined) return undefined;
-    const { status, info } = found;
-    const mounts = info.pid
-      ? await readFile(`/proc/${info.pid}/mountinfo`, 'utf8').catch(() => '')
-      : '';
-    return containerInspection(status, info, {
-      clock: this.#clock,
-      layerPath: upperDirectoryIn(mounts),
-    });
+    return found && containerInspection(found.status, found.info, this.#clock);
   }
 
   async seLinuxLabels(id: string, signal: AbortSignal): Promise<SeLinuxLabels | undefined> {

@@ -54,7 +54,7 @@ export function sandboxSummary(sandbox: PodSandbox | PodSandboxStatus): Containe
 export function containerInspection(
   status: ContainerStatus,
   info: VerboseInfo,
-  { clock, layerPath }: { readonly clock: Clock; readonly layerPath: string },
+  clock: Clock,
 ): ContainerInspection {
   const summary = containerSummary(status);
   // 0 stands for "not yet", and must stay 0.
@@ -84,7 +84,7 @@ export function containerInspection(
       name: status.id,
       image: info.config?.image?.image ?? status.imageRef,
       logPath: status.logPath,
-      layerPath,
+      layerPath: '',
     },
   };
 }
@@ -108,11 +108,6 @@ export function sandboxInspection(
     startedAtMs: fromMachineMs(clock, summary.createdAtMs),
     finishedAtMs: 0,
   };
-}
-
-/** The writable layer of a process's root, from its /proc/<pid>/mountinfo; '' unless that is an overlay. */
-export function upperDirectoryIn(mountInfo: string): string {
-  return /^\S+ \S+ \S+ \S+ \/ .* - overlay .*[ ,]upperdir=([^,\s]+)/m.exec(mountInfo)?.[1] ?? '';
 }
 
 const msOf = (nanoseconds: bigint): number => Number(nanoseconds / 1_000_000n);
