@@ -71,7 +71,6 @@ export async function startContainerd(options: ContainerdOptions = {}): Promise<
   try {
     await daemon.configure();
     await daemon.start();
-    await daemon.importPause();
   } catch (error) {
     await daemon.stop();
     throw error;
@@ -164,17 +163,6 @@ state = "${at('state')}"
       [...flags, ...args],
       input ? { input: Readable.from([input]) } : {},
     );
-  }
-
-  async importPause(): Promise<void> {
-    const config = { Entrypoint: ['/bin/sleep', '2147483647'] };
-    const { archive } = await layeredImage(
-      PINNED_SANDBOX_IMAGE,
-      [await busyboxTar()],
-      undefined,
-      config,
-    );
-    await this.ctr(['images', 'import', '-'], archive);
   }
 
   async importBusybox(name: string): Promise<void> {

@@ -313,6 +313,11 @@ export interface ContainerRuntime {
   /** Builds the pause image locally if it is missing. */
   ensureSandboxImage(image: string, signal: AbortSignal): Promise<void>;
   /**
+   * Present if `ensureSandboxImage` may also build a stand-in for a pause image that the runtime's
+   * own settings name. No other call shows that image.
+   */
+  removeSandboxStandIn?(signal: AbortSignal): Promise<void>;
+  /**
    * Present if the runtime runs the CNI plugins itself, as part of `runSandbox`. Resolves once new
    * sandboxes get this network. Rejects with the remedy if the runtime's settings prevent that.
    */

@@ -13,7 +13,7 @@ import { listOf } from '../../../../src/lib/schema.ts';
 import type { BlobStore } from '../../common/blob-store.ts';
 
 /** Far more than any real image configuration. */
-const CONFIG_BYTES_MAX = 8 * 1024 * 1024;
+export const CONFIG_BYTES_MAX = 8 * 1024 * 1024;
 const LAYERS_MAX = 1_000;
 const CONFIG = v.object({ rootfs: v.object({ diff_ids: listOf(v.string(), LAYERS_MAX) }) });
 
@@ -75,7 +75,7 @@ export async function* packArchive(
     readonly names: readonly string[];
     readonly layers: readonly string[];
   },
-  blobs: BlobStore,
+  blobs: Pick<BlobStore, 'sizeOf' | 'read'>,
 ): AsyncGenerator<Uint8Array, void> {
   const { id, names, layers } = image;
   const archive = pack();

@@ -10,42 +10,25 @@ import { pipeline } from 'node:stream/promises';
 import { extract, pack } from 'tar-stream';
 import * as v from 'valibot';
 import { ARCHITECTURE, NODE_ARCHITECTURES } from '../../../../src/lib/architecture.ts';
-import { jsonOrUndefined } from '../../../../src/lib/json-or-undefined.ts';
-import { listOf } from '../../../../src/lib/schema.ts';
 import { canonicalName } from '../../../../src/resources/core/pod/image-name.ts';
-import { taggedName } from './names.ts';
+import {
+  type ArchiveFiles,
+  DOCUMENT_BYTES_MAX,
+  documentIn,
+  KEPT_BYTES_MAX,
+  LISTS,
+  type Listed,
+  listedImages,
+} from './archive-lists.ts';
 import { platformTag } from './platforms.ts';
 
-/** An entry of Docker's `manifest.json`. */
-type Listed = v.InferOutput<typeof LISTED>;
 type Found = Listed & { readonly architecture: string };
-/** All files of the archive by path. The content is kept only for files that may be JSON. */
-type Files = Map<string, Buffer | undefined>;
 /** True if this machine has an image of its own architecture under the name. */
 type HasOwn = (name: string) => Promise<boolean>;
 
-/**
- * The files that list the archive's images. They are written last, once all that they refer to is
- * known.
- */
-const LISTS = ['manifest.json', 'index.json', 'oci-layout'];
-const DOCUMENT_BYTES_MAX = 1024 * 1024;
-const KEPT_BYTES_MAX = 32 * 1024 * 1024;
-const ENTRIES_MAX = 1_000;
 const HEADER_BYTES = 512;
 const MAGIC_OFFSET = 257;
 
-const LISTED = v.object({
-  Config: v.string(),
-  RepoTags: v.nullish(listOf(v.string(), ENTRIES_MAX)),
-  Layers: listOf(v.string(), ENTRIES_MAX),
-});
-const DESCRIPTOR = v.object({
-  digest: v.string(),
-  annotations: v.optional(v.record(v.string(), v.string())),
-});
-const INDEX = v.object({ manifests: listOf(DESCRIPTOR, ENTRIES_MAX) });
-const MANIFEST = v.object({ config: DESCRIPTOR, layers: listOf(DESCRIPTOR, ENTRIES_MAX) });
 const CONFIG = v.object({ os: v.literal('linux'), architecture: v.string() });
 
 /**
@@ -85,7 +68,7 @@ async function copy(
   out: ReturnType<typeof pack>,
   hasOwn: HasOwn,
 ): Promise<void> {
-  const files: Files = new Map();
+  const files = new Map<string, Buffer | undefined>();
   let keptBytes = 0;
   for await (const entry of entries) {
     const { header } = entry;
@@ -100,6 +83,7 @@ async function copy(
     const isKept = isList || (content[0] === '{'.charCodeAt(0) && keptBytes < KEPT_BYTES_MAX);
     if (isKept) keptBytes += content.length;
     files.set(path, isKept ? content : undefined);
+    // The lists are written last, once all that they refer to is known.
     if (isList) continue;
     await new Promise<void>((resolve, reject) => {
       out.entry(header, content, (error) => (error ? reject(error) : resolve()));
@@ -117,31 +101,10 @@ async function copy(
   out.finalize();
 }
 
-/**
- * The images of the OCI index that have all their layers, and the images of Docker's
- * `manifest.json`. An image may appear in both.
- */
-function imagesIn(files: Files): Found[] {
-  const read = <T>(schema: v.GenericSchema<T>, path: string): T | undefined => {
-    const value = jsonOrUndefined(files.get(path)?.toString('utf8') ?? '');
-    return v.is(schema, value) ? value : undefined;
-  };
-  const pathOf = ({ digest }: { readonly digest: string }) => `blobs/${digest.replace(':', '/')}`;
-  const indexed = (read(INDEX, 'index.json')?.manifests ?? []).flatMap((top) => {
-    const { annotations = {} } = top;
-    const name =
-      annotations['io.containerd.image.name'] ?? annotations['org.opencontainers.image.ref.name'];
-    // `org.opencontainers.image.ref.name` may be a bare tag, which is not an image name.
-    const RepoTags = name && /^[^@]*[:/][^@]*$/.test(name) ? [taggedName(name)] : [];
-    return (read(INDEX, pathOf(top))?.manifests ?? [top]).flatMap((one): Listed[] => {
-      const manifest = read(MANIFEST, pathOf(one));
-      if (manifest === undefined) return [];
-      return [{ Config: pathOf(manifest.config), RepoTags, Layers: manifest.layers.map(pathOf) }];
-    });
-  });
-  const listed = read(listOf(LISTED, ENTRIES_MAX), 'manifest.json') ?? [];
-  return [...listed, ...indexed.filter(({ Layers }) => Layers.every((path) => files.has(path)))]
-    .map((image) => ({ ...image, config: read(CONFIG, image.Config) }))
+/** The archive's images for Linux. */
+function imagesIn(files: ArchiveFiles): Found[] {
+  return listedImages(files)
+    .map((image) => ({ ...image, config: documentIn(files, image.Config, CONFIG) }))
     .flatMap(({ config, ...image }) => (config ? { ...image, ...config } : []));
 }
 

@@ -88,6 +88,10 @@ export class ContainerdRuntime implements ContainerRuntime {
     await this.#images.ensureSandboxImage(image, signal);
   }
 
+  removeSandboxStandIn(signal: AbortSignal): Promise<void> {
+    return this.#images.removeSandboxStandIn(signal);
+  }
+
   useNetwork(network: CniNetwork, signal: AbortSignal): Promise<void> {
     return this.#network.use(network, signal);
   }
@@ -104,6 +108,7 @@ export class ContainerdRuntime implements ContainerRuntime {
       return await run(request.attempt);
     } catch (error) {
       this.#network.doubt();
+      this.#images.sandboxFailed(error);
       // An earlier call whose answer was lost may have left a sandbox of this attempt.
       const attempt = await this.#containers.freeAttempt(request, signal).catch(() => undefined);
       if (attempt === undefined) throw error;

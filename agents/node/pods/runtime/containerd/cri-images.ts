@@ -1,5 +1,8 @@
 /** The images of containerd, as far as the runtime port needs them. */
 
+import { systemClock } from '../../../../../src/lib/clock.ts';
+import { messageOf } from '../../../../../src/lib/errors.ts';
+import { digestOfTag } from '../../images/names.ts';
 import type {
   ImageInfo,
   ImageSummary,
@@ -9,33 +12,77 @@ import type {
 } from '../../ports.ts';
 import type { RuntimeOptions } from '../options.ts';
 import { type Cri, call } from './cri.ts';
+import { readDaemon } from './daemon.ts';
+import { dumpSandboxImage, missingImageIn } from './images/configured-sandbox.ts';
+import {
+  findImage,
+  inspectImage,
+  isStandIn,
+  listImages,
+  STAND_IN_NAME,
+} from './images/cri-view.ts';
+import { NativeApi } from './images/native-api.ts';
+import { nameImage, recordOf } from './images/records.ts';
 
 export class CriImages {
   readonly #cri: Cri;
+  readonly #api: NativeApi;
+  /** The sandbox image that containerd has lacked at the latest failure of a sandbox. */
+  #missing: string | undefined;
 
-  constructor(cri: Cri, _options: RuntimeOptions) {
+  constructor(cri: Cri, { clock = systemClock }: RuntimeOptions) {
     this.#cri = cri;
+    this.#api = new NativeApi(cri, clock);
   }
 
-  async ensureSandboxImage(_image: string, _signal: AbortSignal): Promise<void> {}
+  /** Makes Skein's image `own`, and a stand-in for containerd's sandbox image, if they are absent. */
+  ensureSandboxImage(own: string, signal: AbortSignal): Promise<void> {
+    return call('making the sandbox image', signal, async () => {
+      if (!(await inspectImage(this.#cri, own, signal))) {
+        const { makeBusyboxImage } = await import('./images/pause-images.ts');
+        await makeBusyboxImage(this.#api, own, signal);
+      }
+      const name = this.#missing ?? (await this.#configuredSandboxImage(signal));
+      if (name !== undefined) await this.#provide(name, signal);
+      this.#missing = undefined;
+    });
+  }
+
+  /**
+   * Takes note of a sandbox's failure, for the next `ensureSandboxImage`. containerd's message names
+   * its sandbox image also if its settings cannot be read, or were edited since its start.
+   */
+  sandboxFailed(error: unknown): void {
+    this.#missing = missingImageIn(messageOf(error)) ?? this.#missing;
+  }
+
+  async removeSandboxStandIn(signal: AbortSignal): Promise<void> {
+    const image = await inspectImage(this.#cri, STAND_IN_NAME, signal);
+    if (image === undefined) return;
+    await call('removing the sandbox image', signal, (options) =>
+      this.#cri.images.removeImage({ image: { image: image.id } }, options),
+    );
+  }
 
   async image(name: string, signal: AbortSignal): Promise<ImageInfo | undefined> {
-    const { image } = await call(`inspecting image ${name}`, signal, (options) =>
-      this.#cri.images.imageStatus({ image: { image: name } }, options),
-    );
+    const image = await findImage(this.#cri, name, signal);
     if (image === undefined) return undefined;
-    const user = image.uid ? String(image.uid.value) : image.username;
-    return { id: image.id, sizeBytes: Number(image.size), user, digests: image.repoDigests };
+    const { id, sizeBytes, tags, digests, spec } = image;
+    return {
+      id,
+      sizeBytes,
+      user: spec.config?.User ?? '',
+      architecture: spec.architecture,
+      digests: [...tags.flatMap((tag) => digestOfTag(tag) ?? []), ...digests],
+    };
   }
 
   async images(signal: AbortSignal): Promise<readonly ImageSummary[]> {
-    const { images } = await call('listing images', signal, (options) =>
-      this.#cri.images.listImages({}, options),
-    );
-    return images.map(({ id, repoDigests, repoTags, size }) => ({
+    const images = (await listImages(this.#cri, signal)).filter((image) => !isStandIn(image));
+    return images.map(({ id, digests, tags, sizeBytes }) => ({
       id,
-      names: [...repoDigests, ...repoTags],
-      sizeBytes: Number(size),
+      names: [...new Set([...digests, ...tags].map((name) => digestOfTag(name) ?? name))],
+      sizeBytes,
     }));
   }
 
@@ -49,5 +96,24 @@ export class CriImages {
       () => ({ kind: 'pulled' }),
       (error: unknown) => ({ kind: 'unreachable', message: String(error) }),
     );
+  }
+
+  /** Undefined if containerd's settings cannot be read. `sandboxFailed` then learns the name. */
+  async #configuredSandboxImage(signal: AbortSignal): Promise<string | undefined> {
+    const { settings } = await readDaemon(this.#cri, signal);
+    if (settings.sandboxImage) return settings.sandboxImage;
+    return dumpSandboxImage(this.#api, signal).catch(() => void signal.throwIfAborted());
+  }
+
+  async #provide(name: string, signal: AbortSignal): Promise<void> {
+    const image = await inspectImage(this.#cri, name, signal);
+    if (image === undefined) {
+      const { makeStandIn } = await import('./images/pause-images.ts');
+      return makeStandIn(this.#api, name, signal);
+    }
+    // containerd does not pin an image that it had before its settings named that image.
+    const target = image.isPinned ? undefined : (await recordOf(this.#api, name, signal))?.target;
+    if (target)
+      await nameImage(this.#api, { id: image.id, target, names: [name], isPinned: true }, signal);
   }
 }

@@ -1,5 +1,6 @@
 /** The connection to containerd's CRI services, and the translation of its errors. */
 
+import type { DescService } from '@bufbuild/protobuf';
 import { type Client, Code, ConnectError } from '@connectrpc/connect';
 import { abortError } from '../../../../../src/lib/async.ts';
 import { messageOf, SkeinError } from '../../../../../src/lib/errors.ts';
@@ -21,6 +22,11 @@ export class Cri {
     this.#channel = dialGrpc(socketPath, MESSAGE_BYTES_MAX);
     this.runtime = this.#channel.client(RuntimeService);
     this.images = this.#channel.client(ImageService);
+  }
+
+  /** A client of one of containerd's own services, on the same connection. */
+  client<S extends DescService>(service: S): Client<S> {
+    return this.#channel.client(service);
   }
 
   /** Fails the open calls. An idle connection does not keep the process alive. */

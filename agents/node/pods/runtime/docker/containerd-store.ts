@@ -4,13 +4,11 @@
  */
 
 import { existsSync } from 'node:fs';
-import { readFile } from 'node:fs/promises';
-import { dirname, join } from 'node:path';
+import { dirname } from 'node:path';
 import type Docker from 'dockerode';
-import { ARCHITECTURE } from '../../../../../src/lib/architecture.ts';
 import { SkeinError } from '../../../../../src/lib/errors.ts';
 import { runCommand } from '../../../../../src/lib/linux/command.ts';
-import { layersOf } from '../../images/archive.ts';
+import { ContentFiles, SOURCE_LABEL } from '../content-files.ts';
 
 /** The fields of GET /info that Skein uses. */
 export type DockerInfo = {
@@ -38,18 +36,6 @@ export type DockerInfo = {
   };
 };
 
-type Descriptor = {
-  readonly digest: string;
-  readonly platform?: { readonly os?: string; readonly architecture?: string };
-};
-
-/** An OCI index or manifest. */
-type Manifest = {
-  readonly manifests?: readonly Descriptor[];
-  readonly config?: Descriptor;
-  readonly layers?: readonly Descriptor[];
-};
-
 /** The sockets of a containerd that dockerd has started itself, and of the system's containerd. */
 const MANAGED_SOCKET = '/run/docker/containerd/containerd.sock';
 const SYSTEM_SOCKET = '/run/containerd/containerd.sock';
@@ -72,76 +58,32 @@ export function usesContainerdStore({ DriverStatus }: DockerInfo): boolean {
  * memory on each node.
  */
 export class ContainerdStore {
-  #content: string | undefined;
+  #content: ContentFiles | undefined;
 
   /** containerd's root directory, often outside Docker's. Rejects if `ctr` fails. */
   async root(info: DockerInfo, signal: AbortSignal): Promise<string> {
-    return dirname(await this.#contentDirectory(info, signal));
-  }
-
-  /** The manifest of Docker's image id for this machine's platform, if it is present. */
-  async manifestOf(
-    info: DockerInfo,
-    id: string,
-    signal: AbortSignal,
-  ): Promise<Manifest | undefined> {
-    // An index lists all platforms; only those that were pulled are present.
-    const path = await this.#fileOf(info, id, signal);
-    if (path === undefined) return undefined;
-    const manifest = JSON.parse(await readFile(path, 'utf8')) as Manifest;
-    for (const { digest } of manifest.manifests?.filter(runsHere) ?? []) {
-      const found = await this.manifestOf(info, digest, signal);
-      if (found !== undefined) return found;
-    }
-    return manifest.config && manifest;
-  }
-
-  /** The files of an image's configuration and layers, by the digest of their uncompressed content. */
-  async filesOf(
-    info: DockerInfo,
-    id: string,
-    signal: AbortSignal,
-  ): Promise<ReadonlyMap<string, string>> {
-    const { config, layers = [] } = (await this.manifestOf(info, id, signal)) ?? {};
-    const configPath = config && (await this.#fileOf(info, config.digest, signal));
-    if (!config || !configPath) return new Map();
-    const files = new Map([[config.digest, configPath]]);
-    for (const [at, layer] of layersOf(await readFile(configPath)).entries()) {
-      const path = await this.#fileOf(info, layers[at]?.digest ?? '', signal);
-      if (path !== undefined) files.set(layer, path);
-    }
-    return files;
+    return dirname((await this.content(info, signal)).directory);
   }
 
   /** True if the image was pulled or pushed. Rejects if `ctr` fails. */
   async hasRegistry(info: DockerInfo, id: string, signal: AbortSignal): Promise<boolean> {
     const table = await ctr(info, ['content', 'ls', `digest==${id}`], signal);
     if (!table.includes(id)) throw new SkeinError('runtime-failed', `containerd lacks ${id}`);
-    return table.includes('containerd.io/distribution.source.');
+    return table.includes(SOURCE_LABEL);
   }
 
-  async #fileOf(
-    info: DockerInfo,
-    digest: string,
-    signal: AbortSignal,
-  ): Promise<string | undefined> {
-    if (!/^sha256:[0-9a-f]{64}$/.test(digest)) return undefined;
-    const path = join(await this.#contentDirectory(info, signal), 'blobs', ...digest.split(':'));
-    return existsSync(path) ? path : undefined;
-  }
-
-  async #contentDirectory(info: DockerInfo, signal: AbortSignal): Promise<string> {
-    if (this.#content !== undefined && existsSync(this.#content)) return this.#content;
+  /** Docker's image ids are digests in this store. Rejects if `ctr` fails. */
+  async content(info: DockerInfo, signal: AbortSignal): Promise<ContentFiles> {
+    if (this.#content !== undefined && existsSync(this.#content.directory)) return this.#content;
     const plugin = 'type==io.containerd.content.v1';
     const text = await ctr(info, ['plugins', 'ls', '--detailed', plugin], signal);
-    this.#content = /^\s*root\s+(\/.*?)\s*$/m.exec(text)?.[1];
-    if (this.#content !== undefined) return this.#content;
-    throw new SkeinError('runtime-failed', 'ctr names no directory of the content store');
+    const directory = /^\s*root\s+(\/.*?)\s*$/m.exec(text)?.[1];
+    if (directory === undefined) {
+      throw new SkeinError('runtime-failed', 'ctr names no directory of the content store');
+    }
+    this.#content = new ContentFiles(directory);
+    return this.#content;
   }
-}
-
-function runsHere({ platform }: Descriptor): boolean {
-  return !platform || (platform.os === 'linux' && platform.architecture === ARCHITECTURE);
 }
 
 function ctr(

@@ -102,7 +102,10 @@ class DockerImages implements ImageStore {
     const files = new Map<string, string>();
     for (const { id } of await this.list(signal)) {
       // An image may be removed meanwhile, or be an artifact without layers.
-      const own = await this.#containerd.filesOf(daemon, id, signal).catch(() => []);
+      const own = await this.#containerd
+        .content(daemon, signal)
+        .then((content) => content.filesOf(id))
+        .catch(() => []);
       for (const [digest, path] of own) files.set(digest, path);
     }
     return files;
@@ -249,7 +252,10 @@ class DockerImages implements ImageStore {
     const daemon = await this.#info(signal);
     // Ignore errors. Without the manifest only transfers to peers fail; `skein doctor` says why.
     const manifest = usesContainerdStore(daemon)
-      ? await this.#containerd.manifestOf(daemon, Id, signal).catch(() => undefined)
+      ? await this.#containerd
+          .content(daemon, signal)
+          .then((content) => content.manifestOf(Id))
+          .catch(() => undefined)
       : undefined;
     return {
       id: Id,

@@ -1,0 +1,121 @@
+/**
+ * The ImageStore on containerd. What an idle node needs comes from CRI. The other calls load
+ * containerd's own services at their first use.
+ */
+
+import { type Clock, systemClock } from '../../../../../src/lib/clock.ts';
+import { SkeinError } from '../../../../../src/lib/errors.ts';
+import type { ExportedFiles, ImageContent, ImageStore, StoredImage } from '../../images/store.ts';
+import type { RuntimeOptions } from '../options.ts';
+import { Cri, call } from './cri.ts';
+import { findImage, type InspectedImage, isStandIn, listImages } from './images/cri-view.ts';
+import type { NativeApi } from './images/native-api.ts';
+
+/** The images that containerd has for CRI. */
+export function createContainerdImages(options: RuntimeOptions): ImageStore {
+  return new ContainerdImages(options);
+}
+
+class ContainerdImages implements ImageStore {
+  readonly #cri: Cri;
+  readonly #clock: Clock;
+
+  constructor({ socketPath, clock = systemClock }: RuntimeOptions) {
+    this.#cri = new Cri(socketPath);
+    this.#clock = clock;
+  }
+
+  async list(signal: AbortSignal): Promise<readonly StoredImage[]> {
+    return (await listImages(this.#cri, signal)).filter((image) => !isStandIn(image));
+  }
+
+  async find(name: string, signal: AbortSignal): Promise<ImageContent | undefined> {
+    const image = await findImage(this.#cri, name, signal);
+    if (image === undefined) return undefined;
+    const { contentOf } = await import('./images/image-content.ts');
+    return this.#native(`inspecting image ${name}`, signal, (api) => contentOf(api, image, signal));
+  }
+
+  async save(id: string, signal: AbortSignal): Promise<AsyncIterable<Uint8Array>> {
+    const image = await this.#require(id, signal);
+    const { saveImage } = await import('./images/image-content.ts');
+    return this.#native(`saving image ${id}`, signal, (api) => saveImage(api, image, signal));
+  }
+
+  async load(archive: AsyncIterable<Uint8Array>, signal: AbortSignal): Promise<readonly string[]> {
+    const { loadArchive } = await import('./images/load-archive.ts');
+    return this.#native('loading images', signal, (api) => loadArchive(api, archive, signal));
+  }
+
+  async blobFiles(signal: AbortSignal): Promise<ReadonlyMap<string, string>> {
+    const images = await this.list(signal);
+    const { blobFilesOf } = await import('./images/image-content.ts');
+    return this.#native('listing layers', signal, (api) => blobFilesOf(api, images, signal));
+  }
+
+  /** A load records no digest, unlike one into Docker's containerd store. */
+  async hasRegistry({ id, digests }: StoredImage, signal: AbortSignal): Promise<boolean> {
+    return digests.length > 0 || (await this.find(id, signal))?.digests.length !== 0;
+  }
+
+  async rename(name: string, tags: readonly string[], signal: AbortSignal): Promise<void> {
+    const image = await this.#require(name, signal);
+    const { renameImage } = await import('./images/records.ts');
+    await this.#native(`tagging image ${name}`, signal, (api) =>
+      renameImage(api, { image, name, tags }, signal),
+    );
+  }
+
+  async exportFiles(id: string, _labels: unknown, signal: AbortSignal): Promise<ExportedFiles> {
+    const image = await this.#require(id, signal);
+    const { exportFiles } = await import('./images/export-files.ts');
+    return this.#native('exporting the files of an image', signal, (api) =>
+      exportFiles(api, image, signal),
+    );
+  }
+
+  async endExport(id: string, signal: AbortSignal): Promise<void> {
+    const { endExport } = await import('./images/export-files.ts');
+    await this.#native('ending the export of an image', signal, (api) =>
+      endExport(api, id, signal),
+    );
+  }
+
+  /** Includes the images that containerd has pinned, such as that of its sandboxes. */
+  async inUse(signal: AbortSignal): Promise<ReadonlySet<string>> {
+    const [{ containers }, images] = await Promise.all([
+      call('listing containers', signal, (options) =>
+        this.#cri.runtime.listContainers({}, options),
+      ),
+      listImages(this.#cri, signal),
+    ]);
+    return new Set([
+      ...containers.map(({ imageId, imageRef }) => imageId || imageRef),
+      ...images.filter((image) => image.isPinned || isStandIn(image)).map(({ id }) => id),
+    ]);
+  }
+
+  /** A container that is created meanwhile keeps its files: its snapshot holds those below it. */
+  async remove(id: string, signal: AbortSignal): Promise<'removed' | 'in-use'> {
+    if ((await this.inUse(signal)).has(id)) return 'in-use';
+    await call(`removing image ${id}`, signal, (options) =>
+      this.#cri.images.removeImage({ image: { image: id } }, options),
+    );
+    return 'removed';
+  }
+
+  async #require(name: string, signal: AbortSignal): Promise<InspectedImage> {
+    const image = await findImage(this.#cri, name, signal);
+    if (image === undefined) throw new SkeinError('runtime-failed', `no such image: ${name}`);
+    return image;
+  }
+
+  async #native<T>(
+    what: string,
+    signal: AbortSignal,
+    work: (api: NativeApi) => Promise<T>,
+  ): Promise<T> {
+    const { NativeApi } = await import('./images/native-api.ts');
+    return call(what, signal, () => work(new NativeApi(this.#cri, this.#clock)));
+  }
+}

@@ -1,0 +1,124 @@
+/** Reads what containerd knows about an image beyond CRI's view: its origin, files and layers. */
+
+import { createReadStream } from 'node:fs';
+import { stat } from 'node:fs/promises';
+import { timestampMs } from '@bufbuild/protobuf/wkt';
+import { Code } from '@connectrpc/connect';
+import { SkeinError } from '../../../../../../src/lib/errors.ts';
+import { packArchive } from '../../../images/archive.ts';
+import { digestOfTag } from '../../../images/names.ts';
+import type { ImageContent, StoredImage } from '../../../images/store.ts';
+import { SOURCE_LABEL } from '../../content-files.ts';
+import type { Image as ImageRecord } from '../generated/images.generated.ts';
+import { type InspectedImage, listImages, shortName } from './cri-view.ts';
+import { ignoring, type NativeApi, scopeOf } from './native-api.ts';
+import { recordsOf } from './records.ts';
+import { chainIds } from './unpack.ts';
+
+export async function contentOf(
+  api: NativeApi,
+  image: InspectedImage,
+  signal: AbortSignal,
+): Promise<ImageContent> {
+  const { id, configId, tags, spec } = image;
+  const layers = spec.rootfs?.diff_ids ?? [];
+  const [records, unpackedBytes] = await Promise.all([
+    recordsOf(api, image, signal),
+    bytesOfSnapshots(api, layers, signal),
+  ]);
+  const tagged = records.filter(({ name }) => tags.includes(shortName(name)));
+  const hasDigest = image.digests.length > 0 || tags.some(digestOfTag);
+  return {
+    id,
+    configId,
+    tags,
+    digests: hasDigest ? image.digests : await pulledDigests(api, tagged, signal),
+    // CRI's size is that of the compressed layers.
+    sizeBytes: Math.max(image.sizeBytes, unpackedBytes),
+    layers,
+    architecture: spec.architecture,
+    taggedMs: Math.max(
+      0,
+      ...tagged.map(({ updatedAt }) => (updatedAt ? timestampMs(updatedAt) : 0)),
+    ),
+  };
+}
+
+/** The files of the images' configurations and layers, by the digest of their uncompressed content. */
+export async function blobFilesOf(
+  api: NativeApi,
+  images: readonly StoredImage[],
+  signal: AbortSignal,
+): Promise<ReadonlyMap<string, string>> {
+  const content = await api.contentFiles(signal);
+  const files = new Map<string, string>();
+  for (const image of images) {
+    const records = await recordsOf(api, image, signal);
+    for (const target of new Set(records.map((record) => record.target?.digest ?? ''))) {
+      // An image may be removed meanwhile.
+      for (const [digest, path] of await content.filesOf(target).catch(() => []))
+        files.set(digest, path);
+    }
+  }
+  return files;
+}
+
+/** An archive with the layers as containerd keeps them. Rejects if it has not kept one. */
+export async function saveImage(
+  api: NativeApi,
+  { id, spec }: InspectedImage,
+  signal: AbortSignal,
+): Promise<AsyncIterable<Uint8Array>> {
+  const layers = spec.rootfs?.diff_ids ?? [];
+  const files = await blobFilesOf(api, await listImages(api.cri, signal), signal);
+  const pathOf = (digest: string): string => {
+    const path = files.get(digest);
+    if (path !== undefined) return path;
+    throw new SkeinError('runtime-failed', `containerd has kept no file of ${digest} in ${id}`);
+  };
+  [id, ...layers].forEach(pathOf);
+  return packArchive(
+    { id, names: [], layers },
+    {
+      sizeOf: async (digest) => (await stat(pathOf(digest))).size,
+      async *read(digest) {
+        yield* createReadStream(pathOf(digest), { signal });
+      },
+    },
+  );
+}
+
+/**
+ * The registry digests of tags that a tool such as `ctr` has pulled. CRI has none for these, so the
+ * image would look sideloaded, and peers would take it without asking its registry.
+ */
+async function pulledDigests(
+  api: NativeApi,
+  tagged: readonly ImageRecord[],
+  signal: AbortSignal,
+): Promise<readonly string[]> {
+  const digests = new Set<string>();
+  for (const { name, target } of tagged) {
+    const digest = target?.digest ?? '';
+    const found = await api.content
+      .info({ digest }, scopeOf(signal))
+      .catch(ignoring(Code.NotFound));
+    if (Object.keys(found?.info?.labels ?? {}).some((key) => key.startsWith(SOURCE_LABEL)))
+      digests.add(shortName(`${name.slice(0, name.lastIndexOf(':'))}@${digest}`));
+  }
+  return [...digests];
+}
+
+async function bytesOfSnapshots(
+  api: NativeApi,
+  layers: readonly string[],
+  signal: AbortSignal,
+): Promise<number> {
+  const snapshotter = await api.snapshotter(signal);
+  const usages = await Promise.all(
+    chainIds(layers).map((key) =>
+      api.snapshots.usage({ snapshotter, key }, scopeOf(signal)).catch(ignoring(Code.NotFound)),
+    ),
+  );
+  return usages.reduce((sum, usage) => sum + Number(usage?.size ?? 0), 0);
+}
