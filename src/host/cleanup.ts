@@ -84,6 +84,7 @@ export async function cleanUpHost(
   await attempt('the sandbox image', async () => {
     const image = await runtime.image(SANDBOX_IMAGE, deadline());
     if (image) await imageStore.remove(image.id, deadline());
+    await runtime.removeSandboxStandIn?.(deadline());
   });
   await attempt("the pods' volumes in the kubelet directory", async () => {
     const { ViewFiles } = await import('../../agents/node/pods/volumes/kubelet-view/view-files.ts');

@@ -1,6 +1,5 @@
 /** Opens a node's container runtime. Only the adapter in use is loaded, since each costs memory. */
 
-import { SkeinError } from '../../../../src/lib/errors.ts';
 import type { ImageStore } from '../images/store.ts';
 import type { ContainerRuntime, RuntimeName } from '../ports.ts';
 import type { RuntimeOptions } from './options.ts';
@@ -20,10 +19,10 @@ export async function openRuntime(
 ): Promise<OpenRuntime> {
   if (name === 'containerd') {
     const { ContainerdRuntime } = await import('./containerd/containerd-runtime.ts');
-    const unwired = new SkeinError('runtime-failed', "containerd's image store is not wired yet");
+    const { createContainerdImages } = await import('./containerd/containerd-images.ts');
     return {
       runtime: new ContainerdRuntime({ ...options, socketPath }),
-      imageStore: new Proxy({} as ImageStore, { get: () => () => Promise.reject(unwired) }),
+      imageStore: createContainerdImages({ ...options, socketPath }),
     };
   }
   const [{ createDockerRuntime }, { createDockerImages }] = await Promise.all([
