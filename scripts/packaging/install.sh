@@ -97,7 +97,7 @@ skip_if_unavailable=1"
     return
   fi
   "$@" install "skein${version:+-$(echo "$version" | tr - '~')}" ||
-    fail "dnf could not install the package. RHEL needs release 9.7 or later, and Docker's own repository for docker-ce"
+    fail "dnf could not install the package. RHEL needs release 9.7 or later, and Docker's own repository for docker-ce or containerd.io"
 }
 
 # Only commands that are built into the shell see the token, so no list of processes has it.

@@ -18,11 +18,14 @@ Packager: Skein maintainers <maintainers@skein.example>
 AutoReqProv: no
 Provides: @LEVELS@
 Provides: bundled(nodejs), bundled(busybox), bundled(containernetworking-plugins)
-Requires: (docker-ce or moby-engine), haproxy >= 2.6, iproute, nftables, unbound, util-linux
+Requires: (docker-ce or moby-engine or containerd.io >= 1.7 or containerd >= 1.7)
+Requires: haproxy >= 2.6, iproute, nftables, unbound, util-linux
 Requires: glibc >= 2.34, libgcc, libstdc++ >= 11, coreutils >= 8.31, findutils, gzip
 Recommends: ca-certificates, containernetworking-plugins, (kubectl or kubernetes-client), wireguard-tools
 Recommends: crun, e2fsprogs, iproute-tc, qemu-img, restic, socat, xfsprogs, git-core, gnupg2, openssh-clients
 Recommends: (dnf5-plugins if dnf5 else dnf-plugins-core)
+# Makes dnf prefer Docker on a machine that has no runtime yet.
+Suggests: docker-ce, moby-engine
 Suggests: keepalived, nfs-utils, stress-ng
 
 %description

@@ -12,12 +12,13 @@ export type Invocation = { readonly pid: number; log(): Promise<string> };
 
 export type ServiceWait = Omit<ProgressWait, 'observe'> & {
   readonly dataDir: string;
-  /** Resolves when systemd has started the process, which is after the network and Docker. */
+  /** Resolves when systemd has started the process, which is after the network and the runtime. */
   readonly started: Promise<Invocation>;
   readonly signal: AbortSignal;
 };
 
-const SYSTEMD_STEP = 'waiting for systemd to start Docker, the network and the service';
+const SYSTEMD_STEP =
+  'waiting for systemd to start the container runtime, the network and the service';
 const LOG_LINES = 10;
 
 /**

@@ -105,14 +105,15 @@ async function runDoctor({ output, ...settings }: SettingFlags & OutputFlags): P
   const { diagnose } = await import('../host/doctor/doctor.ts');
   const { diagnoseAccess } = await import('../node/serving/diagnose-access.ts');
   const { diagnoseOutbound } = await import('../node/outbound/diagnose-outbound.ts');
+  const { withChosenRuntime } = await import('../host/runtime-choice.ts');
   const loaded = loadConfig(settings);
   const findings = await diagnose(loaded);
   // If the settings failed to load, skip these checks: `diagnose` has reported that already.
   findings.push(
     ...(await loaded.then(
-      async ({ config }) => [
+      async ({ config, given }) => [
         ...(await diagnoseAccess(config)),
-        ...(await diagnoseOutbound(config)),
+        ...(await diagnoseOutbound(await withChosenRuntime(config, given).catch(() => config))),
       ],
       () => [],
     )),

@@ -139,9 +139,11 @@ function refuseUnsuited(flags: SettingFlags): void {
 async function ensureUnit(): Promise<void> {
   const file = await property('FragmentPath');
   if (file === '') {
-    const dropIn = `${dirname(UNIT_FILE)}/${SCOPE_DROP_IN.path}`;
-    await mkdir(dirname(dropIn), { recursive: true });
-    await writeFile(dropIn, SCOPE_DROP_IN.text);
+    for (const path of SCOPE_DROP_IN.paths) {
+      const dropIn = `${dirname(UNIT_FILE)}/${path}`;
+      await mkdir(dirname(dropIn), { recursive: true });
+      await writeFile(dropIn, SCOPE_DROP_IN.text);
+    }
     await writeFile(UNIT_FILE, serviceUnit(PROGRAM));
     await systemctl('daemon-reload');
     return;

@@ -46,9 +46,9 @@ export function pendingJoinToken(): string | undefined {
 export function serviceUnit(program: string): string {
   return `[Unit]
 Description=Skein node
-Wants=network-online.target docker.service
+Wants=network-online.target docker.service containerd.service
 # At a shutdown of the machine the node stops its pods, and needs these until then.
-After=network-online.target docker.service dbus.service
+After=network-online.target docker.service containerd.service dbus.service
 StartLimitIntervalSec=0
 
 [Service]

@@ -15,9 +15,11 @@ import {
 import type { ConfigFile } from '../settings/config-file.ts';
 import { DEFAULT_CONFIG_FILE, findConfigFile } from '../settings/find-config-file.ts';
 import { resolveProxy } from '../settings/proxy-settings.ts';
+import { DOCKER_ENDPOINT } from '../settings/runtime-settings.ts';
 import {
   definitionOf,
   flagOf,
+  type NodeConfig,
   SETTING_KEYS,
   type SettingKey,
   variableOf,
@@ -76,7 +78,28 @@ export async function loadConfig(flags: SettingFlags): Promise<LoadedConfig> {
     const name = nameAsGiven('httpsPort', sources);
     warnings.push(`${name} has an effect only on a witness; a hub takes HTTPS at --fleet-port`);
   }
+  const endpointName = nameAsGiven('containerRuntimeEndpoint', sources);
+  if (await isLeftFromK3s(endpointName, resolved.config)) {
+    warnings.push(
+      `${endpointName} has no effect on a node that has used Docker; remove it, or drain the node and write containerRuntimeEndpoint`,
+    );
+    const given = new Set([...resolved.given].filter((key) => key !== 'containerRuntimeEndpoint'));
+    return { config: { ...resolved.config, containerRuntimeEndpoint: '' }, given, warnings };
+  }
   return { ...resolved, warnings };
+}
+
+/**
+ * True if the file's key `container-runtime-endpoint` would move the node from Docker to containerd.
+ * Release 0.5.0 ignored that key of k3s, so it may be in the file although nobody wants a change.
+ */
+async function isLeftFromK3s(name: string | undefined, config: NodeConfig): Promise<boolean> {
+  if (!name?.endsWith(': container-runtime-endpoint')) return false;
+  if (config.containerRuntimeEndpoint === DOCKER_ENDPOINT) return false;
+  const { usedRuntime } = await import('../host/runtime-choice.ts');
+  // A damaged record is reported by the node's start.
+  const used = await usedRuntime(config.dataDir).catch(() => undefined);
+  return used?.endpoint === DOCKER_ENDPOINT;
 }
 
 /** A warning if the file has a proxy's password, and every user can read it. */

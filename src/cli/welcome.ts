@@ -20,7 +20,7 @@ import { programName, sayAside } from './output.ts';
 
 /**
  * When to stop waiting for Ready. These limits are shorter than those for the node's start, because
- * a node without a quorum or without Docker keeps running but may not become Ready for a long time.
+ * a node without a quorum or without its runtime keeps running but may not become Ready for a long time.
  */
 const READY_PATIENCE: Patience = { quietMs: 15_000, stepMsMax: 300_000 };
 /**

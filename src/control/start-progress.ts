@@ -18,11 +18,12 @@ export type Progress = {
 /** The steps of a start in their order, in words for the user. */
 export const START_STEPS = {
   program: 'loading the program',
+  runtime: 'changing the container runtime, and copying its images',
   cluster: 'creating, joining or reopening the cluster',
   replay: "restoring the cluster's state",
   api: 'starting the API',
   network: 'setting up the pod network, Services and DNS',
-  pods: 'connecting to Docker and looking at its containers',
+  pods: 'connecting to the container runtime and looking at its containers',
   controllers: 'starting the controllers',
 } as const;
 

@@ -132,6 +132,8 @@ export type DataPaths = {
   /** Synced now and then to test the disk. It holds no data. */
   readonly diskProbe: string;
   readonly adminKubeconfig: string;
+  /** Names the container runtime that the node has used. */
+  readonly runtime: string;
   /** Records of changes outside the directory, for a reset. */
   readonly hostChanges: string;
   readonly mergedContexts: string;
@@ -149,6 +151,7 @@ export const KEPT_WITH_PODS: readonly string[] = [
   'volumes',
   'snapshots',
   'snapshot-passphrase',
+  'container-runtime',
   'host-changes.json',
   'merged-contexts.json',
 ];
@@ -172,6 +175,7 @@ export function dataPaths(root: string): DataPaths {
     socket: `${root}/skein.sock`,
     diskProbe: `${root}/disk-probe`,
     adminKubeconfig: `${root}/admin.kubeconfig`,
+    runtime: `${root}/container-runtime`,
     hostChanges: `${root}/host-changes.json`,
     mergedContexts: `${root}/merged-contexts.json`,
     machine: `${root.replace(/\/+$/, '')}-machine/node.json`,

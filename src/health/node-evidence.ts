@@ -14,7 +14,7 @@ import { type Finding, ProbeLoop } from './probe-loop.ts';
 
 /**
  * The probes of these parts also seem to hang if the process is too starved to read their answers.
- * The operator would then be told to look at a disk or a Docker that works.
+ * The operator would then be told to look at a disk or a runtime that works.
  */
 const SLOWED_PARTS: readonly NodePart[] = ['disk', 'runtime', 'sandbox'];
 

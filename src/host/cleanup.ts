@@ -18,11 +18,10 @@ import { createPodNetwork } from '../../agents/node/network/pod-network.ts';
 import { removeServiceRoutes } from '../../agents/node/network/service-routes.ts';
 import { removeEncryption } from '../../agents/node/network/wireguard/open.ts';
 import { removeControlGroups } from '../../agents/node/pods/cgroups/groups.ts';
-import { nodeFilter, ownedBy } from '../../agents/node/pods/common/labels.ts';
 import { SANDBOX_IMAGE } from '../../agents/node/pods/common/settings.ts';
 import { removeLogLinks } from '../../agents/node/pods/containers/log-links.ts';
 import { ProcessWatchdogs } from '../../agents/node/pods/fencing/watchdog.ts';
-import type { ContainerRuntime } from '../../agents/node/pods/ports.ts';
+import { unlinkRuntimePlugins } from '../../agents/node/pods/runtime/daemon-queries.ts';
 import { openRuntime } from '../../agents/node/pods/runtime/open-runtime.ts';
 import { removePolicyRules } from '../../agents/node/policy/agent.ts';
 import { removeProxyRules } from '../../agents/node/proxy/cleanup.ts';
@@ -34,13 +33,12 @@ import { ifMissing } from '../lib/missing-files.ts';
 import { kubeletDirOf } from '../settings/plugin-settings.ts';
 import { runtimeOf } from '../settings/runtime-settings.ts';
 import type { NodeConfig } from '../settings/settings.ts';
+import { removeContainers, stopContainers } from './end-containers.ts';
 import { undoHostChanges } from './host-changes.ts';
 import { LOG_DIRECTORY } from './host-logs.ts';
 import { removeInhibitDelay } from './shutdown/logind.ts';
 
 const CALL_DEADLINE_MS = 30_000;
-/** Time between SIGTERM and SIGKILL. */
-const GRACE_SECONDS = 10;
 
 /** Removes the node's containers, network and kept logs. Logs and returns the failures; never rejects. */
 export async function cleanUpHost(
@@ -121,6 +119,9 @@ export async function cleanUpHost(
   await attempt('the addresses of pods', () => pods.collect(new Set(), deadline()));
   // After the pods' DEL, for which Multus may read the file.
   await attempt('the CNI configuration', () => removeBuiltInFile(config.cniConfDir));
+  await attempt('the links to CNI plugins', () =>
+    unlinkRuntimePlugins(runtimeOf(config), cniBinDirs, deadline()),
+  );
   await attempt('the addresses of load balancers', () => removeAnnouncements(log));
   await attempt('the DNS resolver', () => removeResolver());
   await attempt('the daemons', () => stopDaemons());
@@ -151,21 +152,4 @@ async function removeServiceGroups(): Promise<void> {
   for await (const group of glob('/sys/fs/cgroup/*/skein.service')) {
     await rmdir(group).catch(() => {}); // Busy while the service runs.
   }
-}
-
-/** Stops the pods' containers, but not the sandbox containers, which hold the pods' namespaces. */
-async function stopContainers(runtime: ContainerRuntime, nodeName: string): Promise<void> {
-  const all = await runtime.list(nodeFilter(nodeName), deadline());
-  const isSandbox = ({ labels }: (typeof all)[number]) => ownedBy(labels)?.container === undefined;
-  await Promise.allSettled(
-    all
-      .filter((container) => !isSandbox(container))
-      .map(({ id }) => runtime.stop(id, GRACE_SECONDS, deadline())),
-  );
-}
-
-async function removeContainers(runtime: ContainerRuntime, nodeName: string): Promise<void> {
-  const all = await runtime.list(nodeFilter(nodeName), deadline());
-  const removed = await Promise.allSettled(all.map(({ id }) => runtime.remove(id, deadline())));
-  for (const outcome of removed) if (outcome.status === 'rejected') throw outcome.reason;
 }

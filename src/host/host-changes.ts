@@ -14,6 +14,7 @@ import { dataPaths } from '../data-directory/data-dir.ts';
 import { familyOf } from '../lib/ip.ts';
 import { writePrivateFile } from '../lib/private-file.ts';
 import { type CidrSettings, cidrsOf } from '../settings/cluster-cidrs.ts';
+import { DOCKER_ENDPOINT } from '../settings/runtime-settings.ts';
 import type { NodeConfig } from '../settings/settings.ts';
 import {
   excludeLinks,
@@ -24,14 +25,16 @@ import {
 
 type HostChanges = {
   /** The settings of the last start that the cleanup needs. */
-  readonly settings?: Pick<
-    NodeConfig,
-    | 'containerRuntimeEndpoint'
-    | 'dockerSocket'
-    | 'cgroupRoot'
-    | 'cniBinDirs'
-    | 'cniConfDir'
-    | 'kubeletDir'
+  readonly settings?: Partial<
+    Pick<
+      NodeConfig,
+      | 'containerRuntimeEndpoint'
+      | 'dockerSocket'
+      | 'cgroupRoot'
+      | 'cniBinDirs'
+      | 'cniConfDir'
+      | 'kubeletDir'
+    >
   >;
   /** The values from before the node changed them. */
   readonly sysctls?: Sysctls;
@@ -94,8 +97,31 @@ export async function withRecordedSettings(
   config: NodeConfig,
   given: ReadonlySet<string> = new Set(),
 ): Promise<NodeConfig> {
-  const recorded = Object.entries((await readHostChanges(config.dataDir)).settings ?? {});
+  const { settings } = await readHostChanges(config.dataDir);
+  const recorded = Object.entries(
+    settings ? { containerRuntimeEndpoint: DOCKER_ENDPOINT, ...settings } : {},
+  );
   return { ...config, ...Object.fromEntries(recorded.filter(([key]) => !given.has(key))) };
+}
+
+/**
+ * The runtime of the last start; undefined if no start is recorded. Releases up to 0.5.0 always use
+ * Docker, and rewrite the settings without the runtime.
+ */
+export async function lastStartEndpoint(
+  dataDir: string,
+): Promise<{ readonly endpoint: string; readonly isOfOlderRelease: boolean } | undefined> {
+  const { settings } = await readHostChanges(dataDir);
+  const own = settings?.containerRuntimeEndpoint;
+  return settings && { endpoint: own || DOCKER_ENDPOINT, isOfOlderRelease: !own };
+}
+
+/** Updates only the runtime in the record, before the node has opened its cluster. */
+export async function recordStartEndpoint(dataDir: string, endpoint: string): Promise<void> {
+  const known = await readHostChanges(dataDir);
+  if (known.settings?.containerRuntimeEndpoint === endpoint) return;
+  const settings = { ...known.settings, containerRuntimeEndpoint: endpoint };
+  await writePrivateFile(dataPaths(dataDir).hostChanges, JSON.stringify({ ...known, settings }));
 }
 
 /**

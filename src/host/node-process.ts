@@ -11,11 +11,11 @@ export const UNIT = 'skein.service';
 /** Where the unit that `skein service` prints is installed. A package's unit is elsewhere. */
 const OWN_UNIT_FILE = `/etc/systemd/system/${UNIT}`;
 /**
- * A drop-in for the scope units of all Docker containers. `path` is relative to a systemd unit
- * directory.
+ * A drop-in for the scope units of all containers of Docker and of containerd. `paths` are relative
+ * to a systemd unit directory.
  */
 export const SCOPE_DROP_IN = {
-  path: 'docker-.scope.d/skein.conf',
+  paths: ['docker-.scope.d/skein.conf', 'cri-containerd-.scope.d/skein.conf'],
   text: `# At a shutdown, Skein stops its pods before systemd stops their containers.
 [Unit]
 Before=${UNIT}
@@ -61,7 +61,7 @@ export async function serviceProcess(): Promise<number | undefined> {
 export async function disableService(removeUnit: boolean): Promise<void> {
   await runCommand('systemctl', ['disable', '--now', UNIT], { deadlineMs: EXIT_MS_MAX });
   if (!removeUnit || !existsSync(OWN_UNIT_FILE)) return;
-  await rm(`/etc/systemd/system/${SCOPE_DROP_IN.path}`, { force: true });
+  for (const path of SCOPE_DROP_IN.paths) await rm(`/etc/systemd/system/${path}`, { force: true });
   await rm(environmentDropInOf(UNIT), { force: true });
   await rm(OWN_UNIT_FILE);
   await runCommand('systemctl', ['daemon-reload']);

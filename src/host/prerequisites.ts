@@ -3,7 +3,8 @@
  * its remedy.
  */
 
-import { SkeinError } from '../lib/errors.ts';
+import { pingRuntime } from '../../agents/node/pods/runtime/trial.ts';
+import { hasCode, SkeinError } from '../lib/errors.ts';
 import { installCommand } from '../lib/linux/packages.ts';
 import { exists } from '../lib/missing-files.ts';
 import { runtimeOf } from '../settings/runtime-settings.ts';
@@ -16,7 +17,8 @@ export type Prerequisite = {
   readonly debian?: string;
 };
 
-const PROGRAM_DIRS = ['/usr/sbin', '/usr/bin', '/sbin', '/bin', '/usr/local/bin'];
+const PING_DEADLINE_MS = 5000;
+const PROGRAM_DIRS = ['/usr/sbin', '/usr/bin', '/sbin', '/bin', '/usr/local/bin', '/snap/bin'];
 /** A node does not start without these programs and the CNI_PLUGINS. */
 export const PROGRAMS = [
   { name: 'ip', package: 'iproute2' },
@@ -32,54 +34,69 @@ async function findIn(directories: readonly string[], name: string): Promise<boo
   return false;
 }
 
+/** True if the program is on the PATH, or where packages put it. */
+export function hasProgram(name: string): Promise<boolean> {
+  return findIn([...(process.env['PATH'] ?? '').split(':'), ...PROGRAM_DIRS], name);
+}
+
 /** Returns the missing prerequisites; empty when the node can start. */
 export async function missingPrerequisites(config: NodeConfig): Promise<Prerequisite[]> {
   const missing: Prerequisite[] = [];
-  const lack = (what: string, debian: string) =>
-    missing.push({ what, remedy: installCommand([debian]), debian });
+  const lack = (what: string, debian: string) => missing.push(packaged(what, debian));
   if (process.getuid?.() !== 0) {
     const what = 'root: pods need namespaces, mounts and firewall rules';
     missing.push({ what, remedy: 'run skein with sudo' });
   }
-  const searched = [...new Set([...(process.env['PATH'] ?? '').split(':'), ...PROGRAM_DIRS])];
   for (const { name, package: debian } of PROGRAMS) {
-    if (!(await findIn(searched, name))) lack(`the program "${name}"`, debian);
+    if (!(await hasProgram(name))) lack(`the program "${name}"`, debian);
   }
   for (const plugin of CNI_PLUGINS) {
     if (await findIn(config.cniBinDirs, plugin)) continue;
     const what = `the CNI plugin "${plugin}" (in ${config.cniBinDirs.join(' or ')})`;
     lack(what, 'containernetworking-plugins');
   }
-  const { name, socketPath } = runtimeOf(config);
-  if (await exists(socketPath)) return missing;
-  if (name === 'containerd') {
-    if (await findIn(searched, 'containerd')) {
-      missing.push({
-        what: `containerd: nothing listens at ${socketPath}`,
-        remedy: 'start it with: systemctl start containerd',
-      });
-    } else lack(`containerd (no socket at ${socketPath})`, 'containerd');
-    return missing;
-  }
-  if (process.env['DOCKER_HOST']) {
-    missing.push({
-      what: 'a local Docker that runs as root (DOCKER_HOST is ignored)',
-      remedy: 'remote and rootless daemons cannot run pods; --docker-socket names a local socket',
-    });
-  }
-  if (await findIn(searched, 'dockerd')) {
-    missing.push({
-      what: `Docker: nothing listens at ${config.dockerSocket}`,
-      remedy: 'start it with: systemctl start docker (or service docker start)',
-    });
-  } else lack(`Docker (no socket at ${config.dockerSocket})`, 'docker.io');
-  return missing;
+  const runtime = runtimeOf(config);
+  const ofRuntime = runtime.name === 'docker' ? missingForDocker : missingForContainerd;
+  return [...missing, ...(await ofRuntime(runtime.socketPath))];
 }
 
-/** Throws prerequisite-missing with the whole list, if any is missing. */
+async function missingForDocker(socketPath: string): Promise<Prerequisite[]> {
+  if (await exists(socketPath)) return [];
+  const remote = {
+    what: 'a local Docker that runs as root (DOCKER_HOST is ignored)',
+    remedy: 'remote and rootless daemons cannot run pods; --docker-socket names a local socket',
+  };
+  const stopped = {
+    what: `Docker: nothing listens at ${socketPath}`,
+    remedy: 'start it with: systemctl start docker (or service docker start)',
+  };
+  return [
+    ...(process.env['DOCKER_HOST'] ? [remote] : []),
+    (await hasProgram('dockerd'))
+      ? stopped
+      : packaged(`Docker (no socket at ${socketPath})`, 'docker.io'),
+  ];
+}
+
+async function missingForContainerd(socketPath: string): Promise<Prerequisite[]> {
+  if (await exists(socketPath)) return [];
+  if (!(await hasProgram('containerd'))) {
+    return [packaged(`containerd (no socket at ${socketPath})`, 'containerd')];
+  }
+  const what = `containerd: nothing listens at ${socketPath}`;
+  return [{ what, remedy: 'start it with: systemctl start containerd' }];
+}
+
+const packaged = (what: string, debian: string): Prerequisite => ({
+  what,
+  remedy: installCommand([debian]),
+  debian,
+});
+
+/** Throws prerequisite-missing with the whole list if any is missing, and for an unsupported runtime. */
 export async function checkPrerequisites(config: NodeConfig): Promise<void> {
   const missing = await missingPrerequisites(config);
-  if (missing.length === 0) return;
+  if (missing.length === 0) return requireSupportedRuntime(config);
   const lines = missing.map(({ what, remedy, debian }) => (debian ? what : `${what}; ${remedy}`));
   const packages = new Set(missing.flatMap(({ debian }) => debian ?? []));
   if (packages.size > 0) lines.push(`install with: ${installCommand([...packages])}`);
@@ -87,4 +104,13 @@ export async function checkPrerequisites(config: NodeConfig): Promise<void> {
     'prerequisite-missing',
     `this machine lacks what a node needs:\n  - ${lines.join('\n  - ')}`,
   );
+}
+
+/** A containerd that does not answer is no obstacle: the node waits for it, as it does for Docker. */
+async function requireSupportedRuntime(config: NodeConfig): Promise<void> {
+  const runtime = runtimeOf(config);
+  if (runtime.name === 'docker') return;
+  await pingRuntime(runtime, AbortSignal.timeout(PING_DEADLINE_MS)).catch((error: unknown) => {
+    if (hasCode(error, 'prerequisite-missing')) throw error;
+  });
 }

@@ -71,7 +71,7 @@ export async function uninstall(config: NodeConfig, options: UninstallOptions): 
   if (failures.length === 0 || force) return true;
   throw new SkeinError(
     'command-failed',
-    `${dataDir} is kept: fix the above (Docker has to run) and repeat the command, or add --force`,
+    `${dataDir} is kept: fix the above (the container runtime has to run) and repeat the command, or add --force`,
   );
 }
 

@@ -17,13 +17,14 @@ import { watchProcessor } from '../health/processor-watch.ts';
 import { cleanUpHost } from '../host/cleanup.ts';
 import { checkPorts } from '../host/free-ports.ts';
 import { LOG_DIRECTORY } from '../host/host-logs.ts';
-import { dockerServiceAt } from '../host/hung-docker/docker-service.ts';
-import { restartHungDocker } from '../host/hung-docker/restart-hung-docker.ts';
+import { restartHungRuntime } from '../host/hung-runtime/restart-hung-runtime.ts';
+import { runtimeServiceOf } from '../host/hung-runtime/runtime-service.ts';
 import { releaseAfterStart } from '../host/idle-memory.ts';
 import { findLeftovers } from '../host/leftovers.ts';
 import { hasSystemd } from '../host/node-process.ts';
 import { fitMemoryProtection, raiseOwnPriority } from '../host/own-priority.ts';
 import { checkPrerequisites } from '../host/prerequisites.ts';
+import { withChosenRuntime } from '../host/runtime-choice.ts';
 import { GracefulShutdown, SYSTEMD } from '../host/shutdown/graceful-shutdown.ts';
 import { volumesIn } from '../host/shutdown/volumes.ts';
 import { systemClock } from '../lib/clock.ts';
@@ -38,6 +39,7 @@ import { apiEndpoint, keepFamily } from '../settings/own-addresses.ts';
 import { runtimeOf } from '../settings/runtime-settings.ts';
 import type { NodeConfig, SettingKey } from '../settings/settings.ts';
 import type { NodeRole, Shared, Starting } from './context.ts';
+import { settleRuntime } from './runtime-change/settle-runtime.ts';
 import { StopList } from './stop-list.ts';
 
 export type StartOptions = {
@@ -86,13 +88,14 @@ export async function withFormerFamily(config: NodeConfig): Promise<NodeConfig> 
  * Starts a node. Rejects with config-invalid, prerequisite-missing, not-admitted, data-damaged,
  * disk-failed, role-changed or aborted; everything that was started is stopped then.
  */
-export async function startNode(config: NodeConfig, options: StartOptions): Promise<RunningNode> {
+export async function startNode(settings: NodeConfig, options: StartOptions): Promise<RunningNode> {
   const { log, signal, role } = options;
   if (!forbidCoreDumps()) log.warn({}, 'a crash may leave a core file, with secrets in it');
   // Node.js writes its compile cache only at an orderly exit. Without the cache the next start
   // loads the TypeScript compiler, which costs some 10 MiB for each thread.
   flushCompileCache();
   await fitMemoryProtection(log);
+  const config = await withChosenRuntime(settings, options.given);
   await checkPrerequisites(config);
   for (const { what, remedy } of await findLeftovers(config))
     log.warn({ what, remedy }, 'another program has left something on this host');
@@ -202,26 +205,22 @@ async function start(
   };
   await requireNoRefusal(paths.root);
   await checkPorts(config);
-  // Before the role starts, because its start waits for Docker.
-  const endRestarts = restartHungDocker({
+  // Before the role starts, because its start waits for the runtime.
+  const endRestarts = restartHungRuntime({
     ...shared,
-    docker: dockerServiceAt(config.dockerSocket),
+    service: runtimeServiceOf(runtimeOf(config)),
   });
-  stops.add('restart of a hung Docker', async () => endRestarts());
+  stops.add('restart of a hung runtime', async () => endRestarts());
   const opened = await openRuntime(runtimeOf(config), {
     clock: shared.clock,
     random: shared.random,
     logRoot: LOG_DIRECTORY,
     logRotation: { fileMib: config.containerLogMaxMib, files: config.containerLogMaxFiles },
   });
+  const context = { ...starting, ...opened, config, paths, begin };
+  await settleRuntime(context);
   await begin('cluster');
-  const { detectedAddresses, ...parts } = await role.start({
-    ...starting,
-    ...opened,
-    config,
-    paths,
-    begin,
-  });
+  const { detectedAddresses, ...parts } = await role.start(context);
   const volumes = volumesIn(paths.volumes);
   const shutdown = new GracefulShutdown(
     { ...shared, ...parts, volumes, init: hasSystemd() ? SYSTEMD : undefined },

@@ -49,7 +49,7 @@ export function startOwnProbes(
     evidence.onChange(() => {
       // A replica applies only what its disk has stored, so a broken disk may hold its state back.
       if (hasSymptom('disk')) doubtState();
-      // Without a free file descriptor, a request to a Docker that works fails too.
+      // Without a free file descriptor, a request to a runtime that works fails too.
       if (hasSymptom('runtime')) evidence.doubt('descriptors');
     }),
     ruleHealth.subscribe(() => {

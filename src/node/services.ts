@@ -197,7 +197,7 @@ export async function startServices(
   pods.advertisePort(api.kubeletPort);
 
   // These two run concurrently, since both mostly wait: `keepKeys` for the disk, `startAgents` for
-  // the kernel and Docker.
+  // the kernel and the runtime.
   const keys = keepKeys(context, { api, client, secrets });
   const running = startAgents(context, { agents, pods, images, client, features: featureParts });
   // Wait for both before throwing, so that neither is still running after the other has failed the

@@ -40,7 +40,7 @@ export function reserveProblems(
     keptMilli >= cpus * 1000 &&
       `${BOTH} keep ${keptMilli / 1000} of this machine's ${cpus} CPUs: no pod that requests CPU fits; lower them`,
     kubeBytes < MIB &&
-      `--kube-reserved replaces the default, and keeps no memory for Skein and Docker; give it memory=${KUBE_RESERVED_MIB}Mi, and 9Mi more for each pod`,
+      `--kube-reserved replaces the default, and keeps no memory for Skein and the runtime; give it memory=${KUBE_RESERVED_MIB}Mi, and 9Mi more for each pod`,
   ];
   return problems.filter((problem) => problem !== false);
 }

@@ -49,7 +49,7 @@ export const RESOURCE_SETTINGS = {
   },
   kubeReserved: {
     describe:
-      'resources reserved for Skein and Docker, separated by commas: cpu=100m,memory=200Mi,ephemeral-storage=1Gi,pid=1000',
+      'resources reserved for Skein and the container runtime, separated by commas: cpu=100m,memory=200Mi,ephemeral-storage=1Gi,pid=1000',
     shownDefault: `${KUBE_RESERVED_MIB}Mi of memory, and 9Mi for each pod that the node can hold`,
     fallback: () => undefined,
     read: (value: unknown): readonly string[] | undefined =>

@@ -1,7 +1,15 @@
 /** The settings that select a node's container runtime. Pure. */
 
+import type { RuntimeName } from '../../agents/node/pods/ports.ts';
 import type { RuntimeChoice } from '../../agents/node/pods/runtime/open-runtime.ts';
-import { byDefault, type ConfigOf, expected, localSocket, text } from './setting-readers.ts';
+import {
+  byDefault,
+  type ConfigOf,
+  expected,
+  localSocket,
+  orEmpty,
+  text,
+} from './setting-readers.ts';
 
 export type RuntimeConfig = ConfigOf<typeof RUNTIME_SETTINGS>;
 
@@ -10,14 +18,20 @@ export const DOCKER_ENDPOINT = 'docker';
 /** Where containerd listens unless its configuration says otherwise. */
 export const CONTAINERD_SOCKET = '/run/containerd/containerd.sock';
 
+/** The runtimes' names in messages. */
+export const RUNTIME_TITLES: Readonly<Record<RuntimeName, string>> = {
+  docker: 'Docker',
+  containerd: 'containerd',
+};
+
 export const RUNTIME_SETTINGS = {
-  /** A path, `DOCKER_ENDPOINT`, or empty until src/host/runtime/ has filled in the node's own. */
+  /** A path, `DOCKER_ENDPOINT`, or empty until `withChosenRuntime` has filled it in. */
   containerRuntimeEndpoint: {
     describe: `the socket of containerd, such as unix://${CONTAINERD_SOCKET}, or the word docker. Drain a node before you change its runtime`,
     shownDefault:
       'the runtime that the node has used; for a new node Docker, or containerd if only that is installed',
     fallback: () => '',
-    read: readEndpoint,
+    read: orEmpty(readEndpoint),
   },
   dockerSocket: {
     describe: "the socket of this machine's Docker daemon; DOCKER_HOST is ignored",
@@ -34,8 +48,13 @@ export function runtimeOf(config: RuntimeConfig): RuntimeChoice {
     : { name: 'docker', socketPath: dockerSocket };
 }
 
-function readEndpoint(value: unknown): string {
-  if (value === '' || value === DOCKER_ENDPOINT) return value;
+/** The value of `containerRuntimeEndpoint` that names the runtime. */
+export const endpointOf = ({ name, socketPath }: RuntimeChoice): string =>
+  name === 'docker' ? DOCKER_ENDPOINT : socketPath;
+
+/** Returns the path of containerd's socket, or `DOCKER_ENDPOINT`. Throws with the expected format. */
+export function readEndpoint(value: unknown): string {
+  if (value === DOCKER_ENDPOINT) return value;
   const path = /^(?:unix:\/\/)?(\/.*)$/.exec(text(value))?.[1];
   if (path !== undefined && !path.endsWith('/docker.sock')) return path;
   return expected(

@@ -29,7 +29,8 @@ t.test('config file: every saved form gives the same settings', async (t) => {
 });
 
 t.test('config file: every setting may be spelled as its flag', async (t) => {
-  const sampleOf = (key: string) => (key === 'serviceNodePortRange' ? '1-2' : key);
+  const sampleOf = (key: string) =>
+    ({ serviceNodePortRange: '1-2', containerRuntimeEndpoint: 'docker' })[key] ?? key;
   writeFileSync(
     path,
     SETTING_KEYS.map((key) => `${flagOf(key).slice(2)}: ${sampleOf(key)}\n`).join(''),

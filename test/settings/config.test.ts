@@ -132,6 +132,10 @@ const BAD: Readonly<Record<string, readonly [readonly unknown[], RegExp]>> = {
     ['', 'a b', 'host:0', 'host:99999', '1.2.3', '1.2.3.4.5:80', '/ip4/nowhere', 'http://x', ':80'],
     /host, host:port .* or a multiaddr|non-empty text/,
   ],
+  containerRuntimeEndpoint: [
+    ['containerd', 'tcp://127.0.0.1:1', 'unix:///var/run/docker.sock'],
+    /socket of containerd.*or the word docker/,
+  ],
   dockerSocket: [['docker.sock', 'tcp://127.0.0.1:1'], /absolute path.*remote/],
   cniBinDirs: [['', '/a,b', '/a,,/b', []], /absolute path|non-empty text|at least one/],
   cniConfDir: [['net.d'], /absolute path/],

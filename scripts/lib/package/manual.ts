@@ -70,6 +70,7 @@ ${Object.entries(FILES)
   .join('\n')}
 .SH SEE ALSO
 .BR kubectl (1),
+.BR containerd (8),
 .BR dockerd (8)
 `;
 }

@@ -61,7 +61,9 @@ export async function stageTree(
     [NEEDRESTART_FILE]: await template(root, 'needrestart.conf'),
     'usr/lib/systemd/system/skein.service': serviceUnit(PACKAGED_PROGRAM),
     [`usr/lib/systemd/system/${WITNESS_UNIT}`]: witnessUnit(PACKAGED_PROGRAM),
-    [`usr/lib/systemd/system/${SCOPE_DROP_IN.path}`]: SCOPE_DROP_IN.text,
+    ...Object.fromEntries(
+      SCOPE_DROP_IN.paths.map((path) => [`usr/lib/systemd/system/${path}`, SCOPE_DROP_IN.text]),
+    ),
   });
   await writeFiles(join(stage, 'usr/lib'), WITNESS_INSTALLER_FILES);
   await copyDocuments(root, join(stage, DOCS));

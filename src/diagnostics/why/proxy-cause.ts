@@ -21,7 +21,7 @@ export const ALL_NODES: ObjectRef = refTo('Node', undefined, '');
 
 const AFFECTED_MAX = 10;
 const RECOVERED = 'ProxyRecovered';
-/** Docker may know the proxy under another name, and reports its failure in the words of Go. */
+/** The runtime may know the proxy under another name, and reports its failure in the words of Go. */
 const DOCKER_WORDS = /Docker's proxy |proxyconnect tcp|Proxy Authentication Required/;
 /** Any other answer of a proxy, such as 403 for a forbidden server, shows that the proxy works. */
 const WORTH_A_PROBE =

@@ -5,6 +5,7 @@
 
 import { readFile, readlink } from 'node:fs/promises';
 import { readControl } from '../../control/client.ts';
+import { usedRuntime } from '../../host/runtime-choice.ts';
 import { messageOf } from '../../lib/errors.ts';
 import { runCommand } from '../../lib/linux/command.ts';
 import { proxySettings } from '../../lib/outbound/routes.ts';
@@ -37,12 +38,23 @@ const COMMANDS: Readonly<Record<string, readonly string[]>> = {
   ],
   'network.txt': ['ip address', 'ip route', 'ip -6 route', 'cat /etc/resolv.conf'],
   'nftables.txt': ['nft --terse list ruleset'],
+  'kernel.log': [`dmesg --ctime --level emerg,alert,crit,err,warn | tail -n ${HOST_LOG_LINES_MAX}`],
+};
+
+const DOCKER_COMMANDS: typeof COMMANDS = {
   'docker.txt': [
     'docker version',
     'docker ps --all --format "table {{.ID}}\\t{{.Status}}\\t{{.Names}}"',
   ],
   'docker.log': [`${JOURNAL} --unit docker --unit containerd --lines ${HOST_LOG_LINES_MAX}`],
-  'kernel.log': [`dmesg --ctime --level emerg,alert,crit,err,warn | tail -n ${HOST_LOG_LINES_MAX}`],
+};
+
+/** `$1` is the socket. containerd's configuration is left out, since it may hold passwords. */
+const CONTAINERD_COMMANDS: typeof COMMANDS = {
+  'containerd.txt': ['version', 'plugins list', 'containers list', 'tasks list'].map(
+    (command) => `ctr --address "$1" --namespace k8s.io ${command}`,
+  ),
+  'containerd.log': [`${JOURNAL} --unit containerd --lines ${HOST_LOG_LINES_MAX}`],
 };
 
 /**
@@ -79,9 +91,12 @@ export async function collectMachine(
       DOCTOR_DEADLINE_MS,
     ),
   };
-  for (const [name, commands] of Object.entries(COMMANDS)) {
+  const { endpoint = '' } = (await usedRuntime(dataDir).catch(() => undefined)) ?? {};
+  const ofRuntime = endpoint.startsWith('/') ? CONTAINERD_COMMANDS : DOCKER_COMMANDS;
+  for (const [name, commands] of Object.entries({ ...COMMANDS, ...ofRuntime })) {
     files[name] = '';
-    for (const command of commands) files[name] += `$ ${command}\n${await shell(command)}\n`;
+    for (const command of commands)
+      files[name] += `$ ${command}\n${await shell(command, [endpoint])}\n`;
   }
   // A variable that a setting overrides may have another password.
   const variables = Object.entries(process.env).filter(([name]) => /https?_proxy$/i.test(name));

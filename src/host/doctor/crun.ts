@@ -1,20 +1,21 @@
-/** Whether an installed crun would do as Docker's runtime: its known faults, and a trial. */
+/** Whether an installed crun would do as the OCI runtime: its known faults, and a trial under Docker. */
 
-import { mkdtemp, rm, writeFile } from 'node:fs/promises';
+import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import type Docker from 'dockerode';
-import type { DockerInfo } from '../../../agents/node/pods/runtime/docker/containerd-store.ts';
-import { readOciConfig } from '../../../agents/node/pods/runtime/docker/oci-config.ts';
-import { TRIAL_COMMAND } from '../../../agents/node/pods/runtime/docker/trial-container.ts';
+import type {
+  DockerInfo,
+  TrialContainer,
+} from '../../../agents/node/pods/runtime/daemon-queries.ts';
 import { tryProgram } from './try-program.ts';
 
 export type Crun = { readonly path: string; readonly version: string };
 
-/** With Docker's systemd cgroup driver, these versions reset a container's devices at an update. */
+export const CRUN_GAIN = 'crun starts pods and runs exec probes with less CPU';
+
+/** With the systemd cgroup driver, these versions reset a container's devices at an update. */
 const LOSES_DEVICES = { from: '1.18', until: '1.19' };
 /** Earlier versions refuse the version of the OCI specification that a newer Docker states. */
 const ACCEPTS_ANY_DOCKER = '1.14.3';
-const INSPECT_DEADLINE_MS = 10_000;
 
 /** Undefined unless the program, a name or a path, runs and is crun. */
 export async function versionOfCrun(path: string): Promise<Crun | undefined> {
@@ -23,8 +24,11 @@ export async function versionOfCrun(path: string): Promise<Crun | undefined> {
   return version ? { path, version } : undefined;
 }
 
-/** A known fault under this Docker that the start of one container does not show. Pure. */
-export function faultOf({ version }: Crun, { CgroupDriver }: DockerInfo): string | undefined {
+/** A known fault under this cgroup driver that the start of one container does not show. Pure. */
+export function faultOf(
+  { version }: Crun,
+  { CgroupDriver }: Pick<DockerInfo, 'CgroupDriver'>,
+): string | undefined {
   const { from, until } = LOSES_DEVICES;
   if (CgroupDriver !== 'systemd' || isBefore(version, from) || !isBefore(version, until)) return;
   return `a container loses its devices when its pod is resized (fixed in crun ${until})`;
@@ -42,19 +46,18 @@ export function refusesNewDocker({ version }: Crun): boolean {
  */
 export async function tryCrun(
   crun: Crun,
-  container: Docker.Container,
+  container: TrialContainer,
   { CgroupDriver }: DockerInfo,
 ): Promise<string | undefined> {
-  const abortSignal = AbortSignal.timeout(INSPECT_DEADLINE_MS);
-  const { Id, State } = await container.inspect({ abortSignal });
-  const config = await readOciConfig(Id, State.Pid);
+  const { id, idleCommand } = container;
+  const config = await container.ociConfig();
   if (config === undefined) return "Docker's configuration of a container cannot be read";
-  const name = `${Id}-crun`;
+  const name = `${id}-crun`;
   const twin = {
     ...config,
     hooks: {},
-    process: { ...config.process, args: TRIAL_COMMAND },
-    linux: { ...config.linux, cgroupsPath: config.linux.cgroupsPath.replace(Id, name) },
+    process: { ...config.process, args: idleCommand },
+    linux: { ...config.linux, cgroupsPath: config.linux.cgroupsPath.replace(id, name) },
   };
   const bundle = await mkdtemp('/run/skein-crun-');
   const driver = CgroupDriver === 'systemd' ? ['--systemd-cgroup'] : [];
@@ -69,6 +72,12 @@ export async function tryCrun(
   } finally {
     await rm(bundle, { recursive: true, force: true });
   }
+}
+
+/** True if some controllers are in cgroup v1 and others in v2. */
+export async function hasHybridCgroups(): Promise<boolean> {
+  const file = '/sys/fs/cgroup/unified/cgroup.controllers';
+  return (await readFile(file, 'utf8').catch(() => '')).trim() !== '';
 }
 
 function isBefore(version: string, other: string): boolean {

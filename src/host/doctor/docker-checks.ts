@@ -1,18 +1,17 @@
 /** Checks Docker's daemon and `registries.yaml`, for `skein doctor` and the log of a starting node. */
 
-import { realpath, stat } from 'node:fs/promises';
+import { realpath } from 'node:fs/promises';
 import { hostname, release } from 'node:os';
 import {
-  ContainerdStore,
+  type DockerFacts,
   type DockerInfo,
-  dockerInfo,
-  usesContainerdStore,
-} from '../../../agents/node/pods/runtime/docker/containerd-store.ts';
-import { dockerAt } from '../../lib/docker-client.ts';
+  describeDocker,
+} from '../../../agents/node/pods/runtime/daemon-queries.ts';
 import { messageOf } from '../../lib/errors.ts';
 import { installCommand } from '../../lib/linux/packages.ts';
 import type { NodeConfig } from '../../settings/settings.ts';
 import { type Finding, failure, orElse, warning } from './finding.ts';
+import { checkRegistries } from './registry-checks.ts';
 
 const DEADLINE_MS = 10_000;
 const MAJOR_MIN = 20;
@@ -43,9 +42,9 @@ async function checkDockerHost(socket: string, dockerHost = ''): Promise<Finding
 
 async function checkDaemon(socket: string): Promise<Finding[]> {
   const signal = AbortSignal.timeout(DEADLINE_MS);
-  let info: DockerInfo;
+  let facts: DockerFacts;
   try {
-    info = await dockerInfo(dockerAt(socket), signal);
+    facts = await describeDocker(socket, signal);
   } catch (error) {
     const { code } = error as NodeJS.ErrnoException;
     if (code === 'ENOENT') return [];
@@ -53,15 +52,15 @@ async function checkDaemon(socket: string): Promise<Finding[]> {
     const remedy = code === 'EACCES' ? 'run skein with sudo' : 'systemctl restart docker';
     return [failure(problem, remedy)];
   }
+  const { info, askStore } = facts;
   const findings = [...checkSettings(info)];
-  const hasContainerd = usesContainerdStore(info);
-  if (hasContainerd && !findings.some(({ level }) => level === 'error')) {
-    await new ContainerdStore().root(info, signal).catch((error: unknown) => {
+  if (askStore && !findings.some(({ level }) => level === 'error')) {
+    await askStore(signal).catch((error: unknown) => {
       const problem = `Docker's containerd cannot be asked, so peers get no images from this node and the wrong disk may be measured: ${messageOf(error)}`;
       findings.push(warning(problem, "put containerd's ctr on the PATH"));
     });
   }
-  const store = hasContainerd ? 'containerd' : 'classic';
+  const store = askStore ? 'containerd' : 'classic';
   return orElse(findings, `version ${info.ServerVersion}, with the ${store} image store`);
 }
 
@@ -96,26 +95,5 @@ function* checkSettings(info: DockerInfo): Generator<Finding> {
     const remedy =
       'set "live-restore": true in /etc/docker/daemon.json, then: systemctl reload docker';
     yield warning(problem, remedy);
-  }
-}
-
-async function checkRegistries(path: string): Promise<Finding[]> {
-  const file = await stat(path).catch(() => undefined);
-  if (file === undefined) return [];
-  const { readRegistries } = await import(
-    '../../../agents/node/pods/images/registries/mirrored-pull.ts'
-  );
-  const { readTls } = await import(
-    '../../../agents/node/pods/images/registries/endpoint-client.ts'
-  );
-  try {
-    const configs = [...(await readRegistries(path)).configs.values()];
-    for (const { tls } of configs) if (tls) await readTls(tls);
-    if ((file.mode & 0o004) === 0 || !configs.some(({ auth }) => auth)) return [];
-    const problem = `every user can read the credentials in ${path}`;
-    return [warning(problem, `chmod 600 ${path}`)];
-  } catch (error) {
-    const remedy = `correct ${path}; it is read again at every pull`;
-    return [failure(messageOf(error), remedy)];
   }
 }

@@ -12,11 +12,14 @@ import { removedError } from '../../membership/removal.ts';
 import { guardedRanges, rangesOfNewCluster } from '../../membership/site-overlaps.ts';
 import type { ManifestStatus } from '../../resources/manifest.ts';
 import { cidrsOf } from '../../settings/cluster-cidrs.ts';
+import { runtimeOf } from '../../settings/runtime-settings.ts';
 import type { NodeConfig, SettingKey } from '../../settings/settings.ts';
 import { withRecordedSettings } from '../host-changes.ts';
 import { findLeftovers } from '../leftovers.ts';
 import { hasNetworkManager } from '../network-manager.ts';
 import { hasSystemd } from '../node-process.ts';
+import { withChosenRuntime } from '../runtime-choice.ts';
+import { checkContainerd, checkContainerdRuntime } from './containerd-checks.ts';
 import { checkDocker } from './docker-checks.ts';
 import {
   type Finding,
@@ -37,6 +40,7 @@ import {
   evaluateRoutes,
 } from './network-checks.ts';
 import { checkPrograms } from './program-checks.ts';
+import { checkRegistries } from './registry-checks.ts';
 import { ruleSamples } from './rule-samples.ts';
 import { checkRuntime } from './runtime-checks.ts';
 import { checkSecurity } from './security-checks.ts';
@@ -50,7 +54,6 @@ const SEE_LOG = "read the node's log: journalctl -u skein";
 /** Remedies by the name of a health check, for checks whose message contains none. */
 const REMEDIES: Readonly<Record<string, string>> = {
   quorum: 'start or reconnect the other voters; if they are lost for good: skein recover',
-  runtime: 'systemctl restart docker',
 };
 
 /** Runs all checks. If the settings are invalid, that is the only finding. Never rejects. */
@@ -65,7 +68,11 @@ export async function diagnose(
   const diagnoses: Diagnosis[] = [];
   try {
     const loaded = await settings;
-    config = await withRecordedSettings(loaded.config, loaded.given);
+    const { containerRuntimeEndpoint } = await withChosenRuntime(loaded.config, loaded.given);
+    config = {
+      ...(await withRecordedSettings(loaded.config, loaded.given)),
+      containerRuntimeEndpoint,
+    };
     for (const text of loaded.warnings ?? []) {
       diagnoses.push({ check: 'settings', ...fromMessage('warning', text, 'remove it') });
     }
@@ -100,8 +107,7 @@ async function checksFor(
         health: status?.health ?? [],
       }),
     programs: () => checkPrograms(config),
-    docker: () => checkDocker(config, process.env),
-    runtime: () => checkRuntime(config.dockerSocket),
+    ...runtimeChecks(config),
     kernel: async () =>
       isRoot()
         ? checkKernel(ruleSamples({ ...config, families: clusterCidrs.map(familyOf) }))
@@ -135,13 +141,30 @@ async function checksFor(
         (await findLeftovers(config)).map(({ what, remedy }) => warning(what, remedy)),
         'no files or devices of k3s or Podman are in the way',
       ),
-    node: async () => (status ? evaluateNode(status) : checkStoppedNode(config.dataDir)),
+    node: async () => (status ? evaluateNode(status, config) : checkStoppedNode(config.dataDir)),
     ...(advice && { witness: async () => [warning(advice.cause, remedyLines(advice).join('. '))] }),
     // A worker reads no manifests, and without a quorum none is applied.
     ...(status?.quorum &&
       status.role !== 'worker' && {
         manifests: async () => evaluateManifests(await ask('/manifests')),
       }),
+  };
+}
+
+function runtimeChecks(config: NodeConfig): Record<string, () => Promise<Finding[]>> {
+  const { name, socketPath } = runtimeOf(config);
+  if (name === 'docker') {
+    return {
+      docker: () => checkDocker(config, process.env),
+      runtime: () => checkRuntime(socketPath),
+    };
+  }
+  return {
+    containerd: async () => [
+      ...(await checkContainerd(socketPath, config.cniConfDir)),
+      ...(await checkRegistries(config.privateRegistry)),
+    ],
+    runtime: () => checkContainerdRuntime(socketPath),
   };
 }
 
@@ -156,15 +179,16 @@ async function checkStoppedNode(dataDir: string): Promise<Finding[]> {
   }
 }
 
-function evaluateNode({
-  node,
-  role,
-  health,
-  members,
-  witnesses = [],
-}: NodeStatusReport): Finding[] {
+function evaluateNode(
+  { node, role, health, members, witnesses = [] }: NodeStatusReport,
+  config: NodeConfig,
+): Finding[] {
+  const remedies: typeof REMEDIES = {
+    ...REMEDIES,
+    runtime: `systemctl restart ${runtimeOf(config).name}`,
+  };
   const own = health.flatMap(({ check, ok, detail }) =>
-    detail ? fromMessage(ok ? 'warning' : 'error', detail, REMEDIES[check] ?? SEE_LOG) : [],
+    detail ? fromMessage(ok ? 'warning' : 'error', detail, remedies[check] ?? SEE_LOG) : [],
   );
   // A worker that reaches no replica knows nothing about the other nodes, so it must not advise
   // removing them.

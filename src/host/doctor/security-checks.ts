@@ -72,7 +72,7 @@ export function evaluateSecurity({ seLinux, appArmor }: SecurityFacts): Finding[
         ),
       appArmor?.hasParser === false &&
         failure(
-          'AppArmor is on, and without apparmor_parser Docker starts no container',
+          'AppArmor is on, and without apparmor_parser the runtime starts no container',
           installCommand(['apparmor']),
         ),
       ...enforced.flatMap(([, profile = '']) => {

@@ -19,10 +19,17 @@ const RPM_NAMES: Readonly<Record<string, string>> = {
   'systemd-timesyncd': 'chrony',
 };
 
+/** The names that differ between Fedora and RHEL. */
+const RHEL_NAMES: Readonly<Record<string, string>> = {
+  containerd: 'containerd.io',
+  'docker.io': 'docker-ce',
+};
+
 /** What RHEL's own repositories lack, by the name of the rpm. */
 const RHEL_SOURCES: Readonly<Record<string, string>> = {
   busybox: 'EPEL',
   restic: 'EPEL',
+  'containerd.io': "Docker's repository",
   'docker-ce': "Docker's repository",
 };
 
@@ -50,7 +57,7 @@ function ownDistribution(): Distribution {
 export function packageName(name: string, system: Distribution = ownDistribution()): string {
   if (system === 'debian') return name;
   const [bare = name] = name.split(' (');
-  return system === 'rhel' && bare === 'docker.io' ? 'docker-ce' : (RPM_NAMES[bare] ?? bare);
+  return (system === 'rhel' ? RHEL_NAMES[bare] : undefined) ?? RPM_NAMES[bare] ?? bare;
 }
 
 /** The command that installs these packages of Debian, or their counterparts on `system`. */

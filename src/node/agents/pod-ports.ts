@@ -10,6 +10,8 @@ import { DetailsCollector } from '../../../agents/node/pods/usage/details.ts';
 import type { ServiceAccountTokens as TokenIssuer } from '../../api/auth/service-account-tokens.ts';
 import { isTransient } from '../../client/errors.ts';
 import type { Client } from '../../client/types.ts';
+import { checkDocker } from '../../host/doctor/docker-checks.ts';
+import { checkRegistries } from '../../host/doctor/registry-checks.ts';
 import { SkeinError } from '../../lib/errors.ts';
 import type { Logger } from '../../lib/logger.ts';
 import type { CommonCore, NodeContext } from '../context.ts';
@@ -65,14 +67,16 @@ export async function openPodPorts(
   const { user, groups } = identityOf(`system:node:${nodeName}`);
   const client = api.client.as(user, groups).named('skein-pods');
   await mkdir(paths.manifests, { recursive: true, mode: 0o700 });
-  if (runtime.name === 'docker') {
-    const { checkDocker } = await import('../../host/doctor/docker-checks.ts');
-    void checkDocker(config, process.env).then((findings) => {
-      for (const one of findings) {
-        if (one.level === 'error') log.error({ remedy: one.remedy }, one.detail);
-      }
-    });
-  }
+  // The pod agent reports containerd's settings itself, when it starts a sandbox.
+  const checked =
+    runtime.name === 'docker'
+      ? checkDocker(config, process.env)
+      : checkRegistries(config.privateRegistry);
+  void checked.then((findings) => {
+    for (const one of findings) {
+      if (one.level === 'error') log.error({ remedy: one.remedy }, one.detail);
+    }
+  });
   const watchdogs = new ProcessWatchdogs({ root, cgroupRoot });
   const readBarrier = readBarrierUnless(cutOff, core.store);
   const fencing = await startFencing(

@@ -7,8 +7,9 @@ import { callControl, controlSocketPath } from '../../control/client.ts';
 import { OUTBOUND_PATH, type OutboundTrials } from '../../control/outbound.ts';
 import type { Diagnosis } from '../../host/doctor/doctor.ts';
 import { type Finding, warning } from '../../host/doctor/finding.ts';
-import { checkDockerProxy, evaluateRunningProxy } from '../../host/doctor/proxy-checks.ts';
+import { checkRuntimeProxy, evaluateRunningProxy } from '../../host/doctor/proxy-checks.ts';
 import { hasCode, messageOf } from '../../lib/errors.ts';
+import { runtimeOf } from '../../settings/runtime-settings.ts';
 import type { NodeConfig } from '../../settings/settings.ts';
 import { accessServers } from '../serving/access-servers.ts';
 import { tryOutbound } from './trials.ts';
@@ -37,7 +38,7 @@ export async function diagnoseOutbound(config: NodeConfig): Promise<Diagnosis[]>
       const text = `${title}: ${detail}`;
       return remedy === undefined ? { level: 'ok', detail: text } : warning(text, remedy);
     }),
-    ...(await checkDockerProxy(config.dockerSocket, report)),
+    ...(await checkRuntimeProxy(runtimeOf(config), report)),
   ];
   return findings.map((finding) => ({ check: 'outbound', ...finding }));
 }

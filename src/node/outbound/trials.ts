@@ -28,7 +28,7 @@ export async function tryOutbound(
   { privateRegistry }: Pick<NodeConfig, 'privateRegistry'>,
   further: readonly OutsideServer[],
 ): Promise<OutboundTrials> {
-  // The check `docker` reports a file that cannot be read.
+  // The check of the runtime reports a file that cannot be read.
   const registries = await registryServers(privateRegistry).catch(() => []);
   const trials = await Promise.all([
     tryProxies(proxySettings()),

@@ -1,15 +1,18 @@
 import t from 'tap';
 import {
-  evaluateDockerProxy,
   evaluateRunningProxy,
+  evaluateRuntimeProxy,
 } from '../../../src/host/doctor/proxy-checks.ts';
 
 const OWN = { httpsProxy: 'proxy.test:3128', noProxy: ['corp.test'] };
 const SAME = { HttpsProxy: 'http://xxxxx:xxxxx@proxy.test:3128/', NoProxy: 'localhost, corp.test' };
 
 t.test("doctor: Docker's proxy is compared by host, port and exceptions", async (t) => {
-  t.strictSame(evaluateDockerProxy({ HttpProxy: '', HttpsProxy: '' }, { noProxy: [] }), []);
-  t.match(evaluateDockerProxy(SAME, OWN), { length: 1, 0: { level: 'ok' } });
+  t.strictSame(
+    evaluateRuntimeProxy('docker', { HttpProxy: '', HttpsProxy: '' }, { noProxy: [] }),
+    [],
+  );
+  t.match(evaluateRuntimeProxy('docker', SAME, OWN), { length: 1, 0: { level: 'ok' } });
   for (const [docker, own, detail, remedy] of [
     [{}, OWN, /https-proxy is not set in Docker, and proxy.test:3128 in Skein/, /edit docker/],
     [SAME, { noProxy: [] }, /is proxy.test:3128 in Docker, and not set in Skein/, /config.yaml/],
@@ -22,7 +25,7 @@ t.test("doctor: Docker's proxy is compared by host, port and exceptions", async 
     ],
     [{ ...SAME, NoProxy: '' }, OWN, /its no-proxy lacks corp.test$/, /edit docker/],
   ] as const) {
-    t.match(evaluateDockerProxy(docker, own), {
+    t.match(evaluateRuntimeProxy('docker', docker, own), {
       length: 1,
       0: { level: 'warning', detail, remedy },
     });

@@ -13,6 +13,7 @@ import { testdir } from '../../support/testdir.ts';
 /** Any existing file stands for Docker's socket. */
 const CONFIG = {
   ...resolveConfig({ flags: { nodeName: 'node1' }, environment: {} }).config,
+  containerRuntimeEndpoint: 'docker',
   dockerSocket: '/dev/null',
 };
 

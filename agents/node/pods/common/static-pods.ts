@@ -25,8 +25,10 @@ export type StaticSteps = {
 
 /** True for a static pod, false for its mirror pod. */
 export function isStatic({ metadata }: Pod): boolean {
-  return STATIC_UID.test(metadata.uid ?? '');
+  return isStaticUid(metadata.uid ?? '');
 }
+
+export const isStaticUid = (uid: string): boolean => STATIC_UID.test(uid);
 
 /** The uid of the static pod behind a mirror pod; undefined for any other pod. */
 export function mirroredUid({ metadata }: Pod): string | undefined {

@@ -43,7 +43,7 @@ export async function containerdVersionProblem(text: string): Promise<string | u
 }
 
 async function pingDocker(socketPath: string, signal: AbortSignal): Promise<void> {
-  const { dockerAt } = await import('../../../../src/lib/docker-client.ts');
+  const { dockerAt } = await import('./docker/docker-client.ts');
   // The library takes no signal for this call. Destroying the agent ends an unanswered ping.
   const agent = new http.Agent();
   const end = () => agent.destroy();

@@ -29,7 +29,7 @@ const RECOVERED_MS = 600_000;
 const LOOP_RESTARTS = 3;
 /** Exit codes of a process that was told to stop: it obeyed, got SIGKILL, or got SIGTERM. */
 const STOPPED_CODES = [0, 137, 143];
-/** Docker's code for a container that it finds dead at its start. */
+/** The runtimes' code for a container that they find dead at their start. */
 const FOUND_DEAD_CODE = 255;
 /** A node notices within this time that a mount returns errors. */
 const LOSS_NOTICED_MS = 30_000;
@@ -123,7 +123,7 @@ function interrupted({ pod }: ContainerCase): Reading {
   const node = pod.spec.nodeName;
   return {
     reason: 'ContainerInterrupted',
-    cause: `was lost by node ${node}, as in a power cut or a restart of Docker`,
+    cause: `was lost by node ${node}, as in a power cut or a restart of the container runtime`,
     remedies: [
       { text: `Run it again. On ${node}, see when it booted`, command: 'journalctl --list-boots' },
     ],

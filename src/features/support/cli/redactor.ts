@@ -26,13 +26,14 @@ const REFERENCES = new Set(['secret', 'imagePullSecrets', 'serviceAccountToken']
 /** The entries of a ResourceQuota that count Secrets. */
 const QUOTAS = new Set(['secrets', 'count/secrets']);
 /** The files that quote no application's settings. Their addresses and paths must stay readable. */
-const FACTS_FILE = /\/(settings\.json|(machine|network|nftables|docker)\.txt|kernel\.log)$/;
+const FACTS_FILE =
+  /\/(settings\.json|(machine|network|nftables|docker|containerd)\.txt|kernel\.log)$/;
 /** The time, host and program with which journalctl begins a line. */
 const JOURNAL_PREFIX = /^\S+ \S+ [\w.@-]+\[\d+\]: /;
 
 /**
  * Patterns for error messages that quote fields which `outline.ts` leaves out. Such messages appear
- * in events, and in the logs of Skein and Docker. The text of the first group is kept. No pattern
+ * in events, and in the logs of Skein and the runtime. The text of the first group is kept. No pattern
  * reads past the start of its next match, so matching takes linear time.
  */
 const QUOTATIONS: readonly RegExp[] = [

@@ -149,13 +149,18 @@ async function directoryWith(
   return undefined;
 }
 
+/** The network that containerd gives to new sandboxes; undefined if it has loaded none. Pure. */
+export function loadedNetwork({ status }: Pick<Daemon, 'status'>) {
+  const { Networks } = (jsonOrUndefined(status.info['cniconfig'] ?? '') ?? {}) as LoadedNetworks;
+  return Networks?.find(({ IFName }) => IFName === POD_INTERFACE)?.Config;
+}
+
 /** Why containerd would not give a new sandbox this network; undefined if it would. Pure. */
 export function loadProblem(
   { status }: Pick<Daemon, 'status'>,
   { name, plugins, confDir }: CniNetwork,
 ): string | undefined {
-  const { Networks } = (jsonOrUndefined(status.info['cniconfig'] ?? '') ?? {}) as LoadedNetworks;
-  const loaded = Networks?.find(({ IFName }) => IFName === POD_INTERFACE)?.Config;
+  const loaded = loadedNetwork({ status });
   if (loaded === undefined) {
     return `containerd has loaded no network from ${confDir}: ${status.info['lastCNILoadStatus']}`;
   }

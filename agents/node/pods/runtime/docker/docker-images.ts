@@ -4,7 +4,6 @@ import { Readable } from 'node:stream';
 import type Docker from 'dockerode';
 import { abortError } from '../../../../../src/lib/async.ts';
 import { systemClock } from '../../../../../src/lib/clock.ts';
-import { dockerAt } from '../../../../../src/lib/docker-client.ts';
 import { SkeinError } from '../../../../../src/lib/errors.ts';
 import type { ExportedFiles, ImageContent, ImageStore, StoredImage } from '../../images/store.ts';
 import {
@@ -13,6 +12,7 @@ import {
   dockerInfo,
   usesContainerdStore,
 } from './containerd-store.ts';
+import { dockerAt } from './docker-client.ts';
 import {
   errorOfLine,
   notUnpackedIn,

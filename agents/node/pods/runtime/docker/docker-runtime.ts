@@ -10,7 +10,6 @@ import type {
 import { abortError, sleep } from '../../../../../src/lib/async.ts';
 import { backoffMs } from '../../../../../src/lib/backoff.ts';
 import { type Clock, systemClock } from '../../../../../src/lib/clock.ts';
-import { dockerAt } from '../../../../../src/lib/docker-client.ts';
 import { exists } from '../../../../../src/lib/missing-files.ts';
 import { http } from '../../../../../src/lib/node-http.ts';
 import { entropyRandom, type Random } from '../../../../../src/lib/random.ts';
@@ -42,6 +41,7 @@ import { hasNamedPage } from '../pull-failure.ts';
 import { busyboxTar } from '../sandbox-image.ts';
 import { type ContainerSpec, pauseContainerOf, podContainerOf } from './container-spec.ts';
 import { ContainerdStore, dockerInfo, usesContainerdStore } from './containerd-store.ts';
+import { dockerAt } from './docker-client.ts';
 import { dockerMessage, runtimeError, statusCodeOf } from './docker-errors.ts';
 import { watchEvents } from './docker-events.ts';
 import { attachSession, execSession, execToEnd } from './docker-exec.ts';

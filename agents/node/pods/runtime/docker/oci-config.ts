@@ -5,7 +5,7 @@ import type { LinuxContainerUser } from '../../../../common/kinds.ts';
 import { type OciUser, statusUserOf } from '../oci-user.ts';
 
 /** The fields of config.json that Skein uses. */
-type OciConfig = {
+export type OciConfig = {
   readonly process: { readonly user: OciUser };
   readonly linux: { readonly cgroupsPath: string };
 };

@@ -2,18 +2,27 @@
 
 import { randomUUID } from 'node:crypto';
 import type Docker from 'dockerode';
-import { dockerAt } from '../../../../../src/lib/docker-client.ts';
 import { SANDBOX_IMAGE } from '../../common/settings.ts';
+import { dockerAt } from './docker-client.ts';
 import { dockerMessage, statusCodeOf } from './docker-errors.ts';
 import { execToEnd } from './docker-exec.ts';
 import { createDockerRuntime } from './docker-runtime.ts';
+import { type OciConfig, readOciConfig } from './oci-config.ts';
 
 export type RuntimeTrial<T> =
   | { readonly kind: 'ran'; readonly found: T }
   | { readonly kind: 'refused'; readonly complaint: string };
 
-/** A command of the trial's image that does nothing. */
-export const TRIAL_COMMAND = ['/bin/sleep', '0'] as const;
+/** The trial's container, while it runs. */
+export type TrialContainer = {
+  readonly id: string;
+  /** A command of its image that does nothing. */
+  readonly idleCommand: readonly string[];
+  /** Undefined if the configuration that Docker has written for it cannot be read. */
+  ociConfig(): Promise<OciConfig | undefined>;
+};
+
+const TRIAL_COMMAND = ['/bin/sleep', '0'] as const;
 
 /** If the caller is killed, the container ends after this time, and Docker removes it. */
 const LIFETIME_SECONDS = 120;
@@ -28,7 +37,7 @@ const NO_LOG = { Type: 'none', Config: {} };
  */
 export async function tryDefaultRuntime<T>(
   socketPath: string,
-  inspect: (container: Docker.Container) => Promise<T>,
+  inspect: (container: TrialContainer) => Promise<T>,
   signal: AbortSignal,
 ): Promise<RuntimeTrial<T>> {
   const docker = dockerAt(socketPath);
@@ -56,7 +65,10 @@ export async function tryDefaultRuntime<T>(
   });
   const complaint = await complaintOf(docker, container, signal);
   if (complaint !== undefined) return { kind: 'refused', complaint };
-  return { kind: 'ran', found: await inspect(container) };
+  const { id } = container;
+  const ociConfig = async () =>
+    readOciConfig(id, (await container.inspect({ abortSignal: signal })).State.Pid);
+  return { kind: 'ran', found: await inspect({ id, idleCommand: TRIAL_COMMAND, ociConfig }) };
 }
 
 async function complaintOf(

@@ -6,17 +6,17 @@ import t, { type Test } from 'tap';
 import { NodeEvidence } from '../../../src/health/node-evidence.ts';
 import {
   configurationPathOf,
-  type DockerDaemon,
+  type RuntimeDaemon,
   restartObstacle,
-} from '../../../src/host/hung-docker/decide-restart.ts';
-import { dockerServiceAt } from '../../../src/host/hung-docker/docker-service.ts';
-import { restartHungDocker } from '../../../src/host/hung-docker/restart-hung-docker.ts';
+} from '../../../src/host/hung-runtime/decide-restart.ts';
+import { restartHungRuntime } from '../../../src/host/hung-runtime/restart-hung-runtime.ts';
+import { runtimeServiceOf } from '../../../src/host/hung-runtime/runtime-service.ts';
 import { sleep } from '../../../src/lib/async.ts';
 import { silentLogger } from '../../../src/lib/logger.ts';
 import { VirtualClock } from '../../support/virtual-clock.ts';
 
 const MINUTE_MS = 60_000;
-const DAEMON: DockerDaemon = {
+const DAEMON: RuntimeDaemon = {
   threadStates: 'SSS',
   words: ['/usr/sbin/dockerd', '-H', 'fd://'],
   configuration: '{ "live-restore": true }',
@@ -24,9 +24,15 @@ const DAEMON: DockerDaemon = {
   dependents: [],
   hasContainers: true,
 };
-const FACTS = { daemon: DAEMON, isDiskBroken: false, restartsMs: [], nowMs: 0 };
+const FACTS = {
+  name: 'docker',
+  daemon: DAEMON,
+  isDiskBroken: false,
+  restartsMs: [],
+  nowMs: 0,
+} as const;
 
-const obstacleOf = (change: Partial<DockerDaemon>) =>
+const obstacleOf = (change: Partial<RuntimeDaemon>) =>
   restartObstacle({ ...FACTS, daemon: { ...DAEMON, ...change } });
 
 /** A node whose Docker takes `answerMs` for each request. */
@@ -35,7 +41,8 @@ function start(t: Test, answerMs: number, daemon = DAEMON) {
   const evidence = new NodeEvidence({ clock, log: silentLogger });
   const [restartMinutes, reasons] = [[] as number[], [] as string[]];
   const warn = ({ reason }: { reason?: string }) => void (reason && reasons.push(reason));
-  const docker = {
+  const service = {
+    name: 'docker' as const,
     isSilent: (signal: AbortSignal) =>
       sleep(answerMs, clock, signal).then(
         () => false,
@@ -44,7 +51,7 @@ function start(t: Test, answerMs: number, daemon = DAEMON) {
     observe: async () => daemon,
     restart: async () => void restartMinutes.push(Math.floor(clock.monotonicMs() / MINUTE_MS)),
   };
-  const stop = restartHungDocker({ clock, log: { ...silentLogger, warn }, evidence, docker });
+  const stop = restartHungRuntime({ clock, log: { ...silentLogger, warn }, evidence, service });
   t.teardown(stop);
   const pass = async (minutes: number) => {
     for (let second = 0; second < minutes * 60; second++) {
@@ -81,6 +88,17 @@ t.test('hung docker: a restart that is useless or destroys something is refused'
     t.match(obstacleOf(change), reason);
   }
   t.match(restartObstacle({ ...FACTS, daemon: undefined }), /not that of a running docker.service/);
+});
+
+t.test('hung containerd: it needs no live-restore, but a file that it can load', async (t) => {
+  const obstacle = (change: Partial<RuntimeDaemon>) => {
+    const daemon = { ...DAEMON, words: ['containerd'], configuration: undefined, ...change };
+    return restartObstacle({ ...FACTS, name: 'containerd', daemon });
+  };
+  t.equal(obstacle({}), undefined);
+  t.match(obstacle({ complaint: 'line 3' }), /not start again: line 3/);
+  t.match(obstacle({ killMode: 'mixed' }), /KillMode=process in containerd.service/);
+  t.match(obstacle({ dependents: ['docker.service'] }), /also restart docker.service/);
 });
 
 t.test("hung docker: the daemon's own configuration file counts", async (t) => {
@@ -136,7 +154,7 @@ t.test('hung docker: a recovery or a stop of the node ends the work and its time
 
 t.test('hung docker: neither an error nor a missing daemon is silence', async (t) => {
   const socketPath = `${tmpdir()}/skein-hung-docker-${process.pid}.sock`;
-  const { isSilent } = dockerServiceAt(socketPath);
+  const { isSilent } = runtimeServiceOf({ name: 'docker', socketPath });
   const giveUp = new AbortController();
   t.equal(await isSilent(giveUp.signal), false);
   const server = createServer().listen(socketPath);

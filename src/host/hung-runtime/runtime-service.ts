@@ -1,22 +1,28 @@
-/** Docker's daemon on this machine: its socket, its process and its systemd unit. */
+/** The runtime's daemon on this machine: its socket, its process and its systemd unit. */
 
-import { readdir, readFile, readlink, realpath } from 'node:fs/promises';
+import { readdir, readFile } from 'node:fs/promises';
 import { setTimeout as delay } from 'node:timers/promises';
+import type { RuntimeName } from '../../../agents/node/pods/ports.ts';
+import type { RuntimeChoice } from '../../../agents/node/pods/runtime/open-runtime.ts';
+import { pingRuntime } from '../../../agents/node/pods/runtime/trial.ts';
+import { messageOf } from '../../lib/errors.ts';
 import { runCommand } from '../../lib/linux/command.ts';
 import { ifMissing } from '../../lib/missing-files.ts';
 import { http } from '../../lib/node-http.ts';
 import { hasSystemd } from '../node-process.ts';
+import { hasSocket } from '../socket-owner.ts';
 import { showUnits, type UnitProperties } from '../systemd-units.ts';
-import { configurationPathOf, DOCKER_UNIT, type DockerDaemon } from './decide-restart.ts';
+import { configurationPathOf, type RuntimeDaemon, unitOf } from './decide-restart.ts';
 
-export interface DockerService {
+export interface RuntimeService {
+  readonly name: RuntimeName;
   /**
    * Resolves with true if the daemon has neither answered nor refused a request when `signal`
    * fires. Never rejects.
    */
   isSilent(signal: AbortSignal): Promise<boolean>;
   /** Resolves with undefined unless systemd runs the daemon behind the socket. */
-  observe(): Promise<DockerDaemon | undefined>;
+  observe(): Promise<RuntimeDaemon | undefined>;
   /** Kills the daemon, and has systemd start another. Does not wait for that start. */
   restart(): Promise<void>;
 }
@@ -27,8 +33,11 @@ const FULL_QUEUE_RETRY_MS = 500;
 /** The relations by which systemd passes a restart on to other units. */
 const DEPENDENTS = ['RequiredBy', 'BoundBy', 'ConsistsOf'];
 
-export function dockerServiceAt(socketPath: string): DockerService {
+export function runtimeServiceOf(runtime: RuntimeChoice): RuntimeService {
+  const { name, socketPath } = runtime;
+  const ask = name === 'docker' ? askDocker : askContainerd;
   return {
+    name,
     isSilent: async (signal) => {
       // A daemon that has hung for long has a full queue of connections, but so may a busy one.
       while ((await ask(socketPath, signal)) === 'EAGAIN' && !signal.aborted) {
@@ -36,17 +45,17 @@ export function dockerServiceAt(socketPath: string): DockerService {
       }
       return signal.aborted;
     },
-    observe: () => observeDaemon(socketPath),
+    observe: () => observeDaemon(runtime),
     restart: async () => {
       // A hung daemon ignores SIGTERM until systemd's timeout, or wakes up and stops containers.
-      await runCommand('systemctl', ['kill', '--kill-who=main', '--signal=SIGKILL', DOCKER_UNIT]);
-      await runCommand('systemctl', ['restart', '--no-block', DOCKER_UNIT]);
+      await runCommand('systemctl', ['kill', '--kill-who=main', '--signal=SIGKILL', unitOf(name)]);
+      await runCommand('systemctl', ['restart', '--no-block', unitOf(name)]);
     },
   };
 }
 
 /** Resolves with the error's code if the request has got no response. */
-function ask(socketPath: string, signal: AbortSignal): Promise<string | undefined> {
+function askDocker(socketPath: string, signal: AbortSignal): Promise<string | undefined> {
   return new Promise((resolve) => {
     http
       .get({ socketPath, path: PROBE_PATH, agent: false, signal }, (response) => {
@@ -57,10 +66,25 @@ function ask(socketPath: string, signal: AbortSignal): Promise<string | undefine
   });
 }
 
-async function observeDaemon(socketPath: string): Promise<DockerDaemon | undefined> {
+/** As `askDocker`. containerd tells its version without any lock. */
+async function askContainerd(socketPath: string, signal: AbortSignal): Promise<string | undefined> {
+  try {
+    await pingRuntime({ name: 'containerd', socketPath }, signal);
+    return undefined;
+  } catch (error) {
+    let cause = error as NodeJS.ErrnoException;
+    while (cause.cause instanceof Error) cause = cause.cause;
+    return cause.code;
+  }
+}
+
+async function observeDaemon({
+  name,
+  socketPath,
+}: RuntimeChoice): Promise<RuntimeDaemon | undefined> {
   if (!hasSystemd()) return undefined;
   const properties = ['ActiveState', 'MainPID', 'KillMode', ...DEPENDENTS];
-  const [unit = {}] = await showUnits([DOCKER_UNIT], properties);
+  const [unit = {}] = await showUnits([unitOf(name)], properties);
   const proc = `/proc/${unit['MainPID']}`;
   if (unit['ActiveState'] !== 'active' || !(await hasSocket(proc, socketPath))) return undefined;
   const words = (await readFile(`${proc}/cmdline`, 'utf8')).split('\0');
@@ -69,30 +93,24 @@ async function observeDaemon(socketPath: string): Promise<DockerDaemon | undefin
   return {
     threadStates: threads.map((status) => /^State:\s*(\w)/m.exec(status)?.[1] ?? '').join(''),
     words,
-    configuration: await readFile(configurationPathOf(words), 'utf8').catch(ifMissing(undefined)),
+    ...(name === 'docker'
+      ? {
+          configuration: await readFile(configurationPathOf(words), 'utf8').catch(
+            ifMissing(undefined),
+          ),
+        }
+      : { complaint: await containerdComplaint(words) }),
     killMode: unit['KillMode'] ?? '',
     dependents: await activeDependentsOf(unit),
-    // Docker cannot be asked, but every running container has a shim.
-    hasContainers: programs.some((name) => name.startsWith('containerd-shim')),
+    // The daemon cannot be asked, but every running container has a shim.
+    hasContainers: programs.some((program) => program.startsWith('containerd-shim')),
   };
 }
 
-/**
- * True if the process with the directory `proc` has a socket open that is bound to `socketPath`.
- * A connection's peer would not tell: with socket activation, the kernel names systemd as the peer.
- */
-async function hasSocket(proc: string, socketPath: string): Promise<boolean> {
-  const wanted = await realpath(socketPath);
-  const descriptors = await readdir(`${proc}/fd`);
-  const targetOf = (name: string) => readlink(`${proc}/fd/${name}`).catch(() => '');
-  const open = new Set(await Promise.all(descriptors.map(targetOf)));
-  // The last two columns are the socket's inode and its path.
-  const bound = (await readFile('/proc/net/unix', 'utf8')).matchAll(/ (\d+) (\/.*)$/gm);
-  for (const [, inode, path = ''] of bound) {
-    if (!open.has(`socket:[${inode}]`)) continue;
-    if ((await realpath(path).catch(() => path)) === wanted) return true;
-  }
-  return false;
+/** Has containerd load the configuration that a daemon with this command line would load. */
+function containerdComplaint(words: readonly string[]): Promise<string | undefined> {
+  const [program = 'containerd', ...flags] = words.filter(Boolean);
+  return runCommand(program, [...flags, 'config', 'dump']).then(() => undefined, messageOf);
 }
 
 /** Reads `file` of each process or thread in `directory`, and skips those that end meanwhile. */
