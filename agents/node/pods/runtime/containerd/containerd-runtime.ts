@@ -1,6 +1,5 @@
 /** The container runtime port on containerd's CRI services. */
 
-import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import type {
   ExecOptions,
