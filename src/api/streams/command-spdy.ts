@@ -8,7 +8,7 @@ import { SkeinError } from '../../lib/errors.ts';
 import { type CommandRequest, parseSize } from './command-websocket.ts';
 import { whenAborted } from './lifetime.ts';
 import { type CommandChannels, type CommandStatus, errorChannelText } from './session.ts';
-import type { SpdyConnection, SpdyStream } from './spdy/connection.ts';
+import type { SpdyConnection, SpdyStream } from './spdy-connection.ts';
 
 /** The supported versions. Of those that a client offers, the client's first is used. */
 export const COMMAND_PROTOCOLS: readonly string[] = [

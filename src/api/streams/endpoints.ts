@@ -28,7 +28,7 @@ import {
   TUNNEL_SUBPROTOCOL,
 } from './port-forward.ts';
 import { runSession } from './session.ts';
-import { SpdyConnection } from './spdy/connection.ts';
+import { SpdyConnection } from './spdy-connection.ts';
 import {
   acceptWebSocket,
   chooseProtocol,

@@ -12,7 +12,7 @@ import { parsePort } from '../../lib/ip.ts';
 import { badRequest } from '../status.ts';
 import { ByteChannel } from './byte-channel.ts';
 import { isOrderly, LINGER_MS, type Lifetime, whenAborted } from './lifetime.ts';
-import { SpdyConnection, type SpdyStream } from './spdy/connection.ts';
+import { SpdyConnection, type SpdyStream } from './spdy-connection.ts';
 import type { ClientWebSocket } from './websocket.ts';
 
 export const PORT_FORWARD_PROTOCOL = 'portforward.k8s.io';

@@ -5,12 +5,7 @@ import { finished } from 'node:stream/promises';
 import t from 'tap';
 import type WebSocket from 'ws';
 import { LINGER_MS } from '../../../src/api/streams/lifetime.ts';
-import {
-  dataFrame,
-  goAwayFrame,
-  RST,
-  rstStreamFrame,
-} from '../../../src/api/streams/spdy/frames.ts';
+import { dataFrame, goAwayFrame, RST, rstStreamFrame } from '../../../src/lib/spdy/frames.ts';
 import { until } from '../../support/until.ts';
 import { http2Client } from '../http/http2-client.ts';
 import { POD, type ScriptedPod, scriptedPod } from './scripted-node.ts';

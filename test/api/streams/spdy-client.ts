@@ -2,8 +2,8 @@
 
 import type { Duplex } from 'node:stream';
 import { constants, createDeflate } from 'node:zlib';
-import { CONTROL, FRAME_HEAD_BYTES, readHead } from '../../../src/api/streams/spdy/frames.ts';
-import { SPDY_DICTIONARY } from '../../../src/api/streams/spdy/headers.ts';
+import { CONTROL, FRAME_HEAD_BYTES, readHead } from '../../../src/lib/spdy/frames.ts';
+import { SPDY_DICTIONARY } from '../../../src/lib/spdy/headers.ts';
 
 export class SpdyClient {
   readonly #deflate = createDeflate({ dictionary: SPDY_DICTIONARY, flush: constants.Z_SYNC_FLUSH });

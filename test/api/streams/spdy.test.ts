@@ -3,15 +3,10 @@
 import { Duplex } from 'node:stream';
 import { constants, createDeflate, inflateSync } from 'node:zlib';
 import t, { type Test } from 'tap';
-import { SpdyConnection, type SpdyStream } from '../../../src/api/streams/spdy/connection.ts';
-import {
-  CONTROL,
-  dataFrame,
-  pingFrame,
-  rstStreamFrame,
-} from '../../../src/api/streams/spdy/frames.ts';
-import { HeaderCodec, SPDY_DICTIONARY } from '../../../src/api/streams/spdy/headers.ts';
+import { SpdyConnection, type SpdyStream } from '../../../src/api/streams/spdy-connection.ts';
 import { systemClock } from '../../../src/lib/clock.ts';
+import { CONTROL, dataFrame, pingFrame, rstStreamFrame } from '../../../src/lib/spdy/frames.ts';
+import { HeaderCodec, SPDY_DICTIONARY } from '../../../src/lib/spdy/headers.ts';
 import { until } from '../../support/until.ts';
 import { SpdyClient } from './spdy-client.ts';
 

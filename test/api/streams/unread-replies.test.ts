@@ -3,10 +3,10 @@
 import { Duplex } from 'node:stream';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import t from 'tap';
-import { SpdyConnection } from '../../../src/api/streams/spdy/connection.ts';
-import { pingFrame } from '../../../src/api/streams/spdy/frames.ts';
+import { SpdyConnection } from '../../../src/api/streams/spdy-connection.ts';
 import { acceptWebSocket } from '../../../src/api/streams/takeover.ts';
 import { systemClock } from '../../../src/lib/clock.ts';
+import { pingFrame } from '../../../src/lib/spdy/frames.ts';
 import { until } from '../../support/until.ts';
 
 const BATCHES = 50;

@@ -4,7 +4,7 @@
  */
 
 import { constants, createDeflate, createInflate, type Deflate, type Inflate } from 'node:zlib';
-import { SkeinError } from '../../../lib/errors.ts';
+import { SkeinError } from '../errors.ts';
 
 export type Headers = ReadonlyMap<string, string>;
 

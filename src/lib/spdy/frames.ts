@@ -1,6 +1,6 @@
 /**
- * SPDY/3.1 frames on the wire (draft-mbelshe-httpbis-spdy-00, sections 2.2 and 2.6). Only what a server of Kubernetes streams
- * needs: no server push, no priorities.
+ * SPDY/3.1 frames on the wire (draft-mbelshe-httpbis-spdy-00, sections 2.2 and 2.6). Only what
+ * Kubernetes streams need: no server push, no priorities.
  */
 
 export const CONTROL = {
@@ -16,6 +16,8 @@ export const CONTROL = {
 
 export const FLAG_FIN = 0x01;
 export const FRAME_HEAD_BYTES = 8;
+/** Maximum payload of sent data frames. */
+export const DATA_BYTES_MAX = 32 * 1024;
 const VERSION = 3;
 const STREAM_MASK = 0x7fff_ffff;
 
@@ -57,6 +59,11 @@ export function dataFrame(streamId: number, payload: Uint8Array, fin: boolean): 
   frame.writeUInt32BE(((fin ? FLAG_FIN : 0) << 24) | payload.length, 4);
   frame.set(payload, FRAME_HEAD_BYTES);
   return frame;
+}
+
+/** SYN_STREAM with a compressed header block; it has no parent stream, and the highest priority. */
+export function synStreamFrame(streamId: number, block: Uint8Array): Buffer {
+  return controlFrame(CONTROL.synStream, 0, streamId, Buffer.concat([Buffer.alloc(6), block]));
 }
 
 /** SYN_REPLY with a compressed header block. */

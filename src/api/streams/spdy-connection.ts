@@ -6,28 +6,28 @@
  */
 
 import type { Duplex } from 'node:stream';
-import type { Clock } from '../../../lib/clock.ts';
-import { messageOf, SkeinError } from '../../../lib/errors.ts';
-import { drained } from '../../http/drain.ts';
-import { READER_PATIENCE_MS } from '../../http/paused-readers.ts';
-import { ByteChannel } from '../byte-channel.ts';
-import { ORDERLY_CLOSE, PROBE_MS, probeDuring } from '../lifetime.ts';
+import type { Clock } from '../../lib/clock.ts';
+import { messageOf, SkeinError } from '../../lib/errors.ts';
+import { FrameReader } from '../../lib/spdy/frame-reader.ts';
 import {
   CONTROL,
+  DATA_BYTES_MAX,
   dataFrame,
   FLAG_FIN,
-  FRAME_HEAD_BYTES,
   type FrameHead,
   goAwayFrame,
   pingFrame,
   RST,
-  readHead,
   rstStreamFrame,
   streamIdOf,
   synReplyFrame,
   windowUpdateFrame,
-} from './frames.ts';
-import { HeaderCodec, type Headers } from './headers.ts';
+} from '../../lib/spdy/frames.ts';
+import { HeaderCodec, type Headers } from '../../lib/spdy/headers.ts';
+import { drained } from '../http/drain.ts';
+import { READER_PATIENCE_MS } from '../http/paused-readers.ts';
+import { ByteChannel } from './byte-channel.ts';
+import { ORDERLY_CLOSE, PROBE_MS, probeDuring } from './lifetime.ts';
 
 /** One stream that the client opened. */
 export interface SpdyStream {
@@ -54,9 +54,6 @@ export type SpdyOptions = {
   readonly drainDeadlineMs?: number;
 };
 
-const CONTROL_BYTES_MAX = 64 * 1024;
-/** Maximum payload of sent data frames. */
-const DATA_BYTES_MAX = 32 * 1024;
 const WINDOW_UPDATE_BYTES = 32 * 1024;
 /**
  * Frames queued on a full socket, above which the client is not read. Writers of data wait by
@@ -322,58 +319,5 @@ export class SpdyConnection {
     this.#streams.clear();
     this.#codec.close();
     if (this.#transport.writable) this.#transport.end();
-  }
-}
-
-type FrameSink = Pick<SpdyConnection, 'receiveData' | 'receiveControl'>;
-
-/** Splits the byte stream into frames. Data is passed on as it arrives, control frames whole. */
-class FrameReader {
-  readonly #sink: FrameSink;
-  #held: Buffer = Buffer.alloc(0);
-  /** The data frame being received, and its remaining bytes. */
-  #data: { streamId: number; fin: boolean; rest: number } | undefined;
-
-  constructor(sink: FrameSink) {
-    this.#sink = sink;
-  }
-
-  async read(chunk: Buffer): Promise<void> {
-    let bytes = this.#held.length === 0 ? chunk : Buffer.concat([this.#held, chunk]);
-    for (;;) {
-      if (this.#data !== undefined) {
-        bytes = await this.#readData(this.#data, bytes);
-        if (this.#data !== undefined) break;
-      }
-      if (bytes.length < FRAME_HEAD_BYTES) break;
-      const head = readHead(bytes);
-      if (head.kind === 'data') {
-        this.#data = { streamId: head.streamId, fin: head.fin, rest: head.length };
-        bytes = bytes.subarray(FRAME_HEAD_BYTES);
-        continue;
-      }
-      if (head.version !== 3) throw new SkeinError('stream-closed', 'SPDY: not version 3');
-      if (head.length > CONTROL_BYTES_MAX) {
-        throw new SkeinError('frame-too-large', `SPDY: a control frame of ${head.length} bytes`);
-      }
-      const end = FRAME_HEAD_BYTES + head.length;
-      if (bytes.length < end) break;
-      await this.#sink.receiveControl(head, bytes.subarray(FRAME_HEAD_BYTES, end));
-      bytes = bytes.subarray(end);
-    }
-    this.#held = bytes;
-  }
-
-  async #readData(
-    data: { streamId: number; fin: boolean; rest: number },
-    bytes: Buffer,
-  ): Promise<Buffer> {
-    if (bytes.length === 0 && data.rest > 0) return bytes;
-    const piece = bytes.subarray(0, data.rest);
-    data.rest -= piece.length;
-    const last = data.rest === 0;
-    if (last) this.#data = undefined;
-    await this.#sink.receiveData(data.streamId, piece, data.fin && last);
-    return bytes.subarray(piece.length);
   }
 }
