@@ -21,6 +21,7 @@ export const OWN_CONNECTIONS: Readonly<Record<string, string>> = {
   'agents/node/pods/devices/kubelet-socket.ts': MACHINE,
   'agents/node/pods/plugins/grpc.ts': MACHINE,
   'agents/node/pods/probes/grpc.ts': PODS,
+  'agents/node/pods/runtime/containerd/streams/stream-server.ts': MACHINE,
   'agents/node/pods/runtime/docker/docker-runtime.ts': MACHINE,
   'src/api/aggregation/backend.ts': PODS,
   'src/api/custom-metrics/scrape.ts': PODS,

@@ -47,8 +47,8 @@ import {
   sandboxInspection,
   sandboxSummary,
 } from './cri-status.ts';
-import { attachSession, execSession, execToEnd } from './cri-streams.ts';
 import { readDaemon, readInfo, supportedVersion } from './daemon.ts';
+import { CriStreams } from './streams/cri-streams.ts';
 
 /** Exists while SELinux is enforcing or permissive. */
 const SELINUX_MODE = '/sys/fs/selinux/enforce';
@@ -62,6 +62,7 @@ export class ContainerdRuntime implements ContainerRuntime {
   readonly #containers: CriContainers;
   readonly #events: CriEvents;
   readonly #network: CriNetwork;
+  readonly #streams: CriStreams;
   readonly #images: CriImages;
 
   constructor(options: RuntimeOptions) {
@@ -74,6 +75,7 @@ export class ContainerdRuntime implements ContainerRuntime {
     this.#events = new CriEvents({ cri, clock, random });
     this.#logs = new CriLogs({ cri, clock, events: this.#events }, { logRoot, logRotation });
     this.#containers = new CriContainers({ cri, clock, logs: this.#logs });
+    this.#streams = new CriStreams({ cri, clock, containers: this.#containers });
     this.#network = new CriNetwork(cri, clock);
     this.#images = new CriImages(cri, options);
   }
@@ -233,11 +235,11 @@ export class ContainerdRuntime implements ContainerRuntime {
     options: ExecSyncOptions,
     signal: AbortSignal,
   ): Promise<ExecResult> {
-    return execToEnd(this.cri, { id, command, ...options }, signal);
+    return this.#streams.execToEnd({ id, command, ...options }, signal);
   }
 
   exec(id: string, options: ExecOptions, signal: AbortSignal): Promise<ExecSession> {
-    return execSession(this.cri, id, options, signal);
+    return this.#streams.exec(id, options, signal);
   }
 
   attach(
@@ -245,7 +247,7 @@ export class ContainerdRuntime implements ContainerRuntime {
     options: Omit<ExecOptions, 'command'>,
     signal: AbortSignal,
   ): Promise<ExecSession> {
-    return attachSession(this.cri, id, options, signal);
+    return this.#streams.attach(id, options, signal);
   }
 
   logs(

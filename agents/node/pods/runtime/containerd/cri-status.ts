@@ -17,9 +17,18 @@ import type { OciUser } from '../oci-user.ts';
 export type VerboseInfo = {
   readonly pid?: number;
   readonly sandboxID?: string;
-  readonly config?: { readonly tty?: boolean; readonly image?: { readonly image?: string } };
+  readonly config?: {
+    readonly tty?: boolean;
+    readonly stdin?: boolean;
+    readonly image?: { readonly image?: string };
+  };
+  readonly runtimeOptions?: { readonly binary_name?: string } | null;
   readonly runtimeSpec?: {
-    readonly process?: { readonly user?: OciUser; readonly selinuxLabel?: string };
+    readonly process?: {
+      readonly user?: OciUser;
+      readonly selinuxLabel?: string;
+      readonly oomScoreAdj?: number;
+    };
     readonly linux?: { readonly mountLabel?: string };
   };
 };

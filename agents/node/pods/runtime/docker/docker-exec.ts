@@ -1,6 +1,5 @@
 /** Exec and attach, over Docker's hijacked connections. */
 
-import { readFile } from 'node:fs/promises';
 import type { Duplex, Writable } from 'node:stream';
 import type Docker from 'dockerode';
 import type {
@@ -13,25 +12,19 @@ import { sleep } from '../../../../../src/lib/async.ts';
 import { backoffMs } from '../../../../../src/lib/backoff.ts';
 import { systemClock } from '../../../../../src/lib/clock.ts';
 import { messageOf } from '../../../../../src/lib/errors.ts';
-import { readProcessStat } from '../../../../../src/lib/linux/process-stat.ts';
 import type { ExecResult, ExecSyncOptions } from '../../ports.ts';
+import { HANG_UP_MS, OUTPUT_BYTES_MAX, PROBE_SCORE_DELAY_MS } from '../exec-limits.ts';
+import { correctOomScores } from '../exec-oom-score.ts';
+import { signalCommand } from '../exec-signal.ts';
 import { confirmExit } from './confirm-exit.ts';
-import { correctOomScores } from './exec-oom-score.ts';
 import { DETACH_KEYS, openTerminalInput, type ShimProcess } from './terminal-input.ts';
 
-/** The output of execSync is truncated here, like upstream's probe output. */
-const OUTPUT_BYTES_MAX = 10 * 1024;
 /** Docker may report a command as running for a moment after its streams ended. */
 const EXIT_POLLS_MAX = 50;
 const EXIT_POLL_MS = 20;
-/** Time for a command whose client left to finish with the input that it has. */
-const HANG_UP_MS = 2_000;
 
-/**
- * Correcting the OOM score takes two more calls to Docker. This is longer than a probe's default
- * timeout, so that an overloaded node, whose probes are all slow, does not get that work on top.
- */
-const PROBE_SCORE_DELAY_MS = 2_000;
+/** The names under which Docker knows its own runc. */
+const RUNC = ['runc', 'io.containerd.runc.v2'];
 
 const HEADER_BYTES = 8;
 const STDERR = 2;
@@ -49,7 +42,7 @@ export async function execToEnd(
   const { id, command, outputBytesMax = OUTPUT_BYTES_MAX } = run;
   const options = { command, stdin: false, stdout: true, stderr: true, tty: false };
   const { exec, stream } = await startExec(docker, id, options, { signal, killSignal: 'SIGKILL' });
-  const correct = () => void correctOomScores(docker.getContainer(id), () => processOf(exec));
+  const correct = () => void correctScores(docker.getContainer(id), exec);
   if (run.isProbe) {
     const timer = systemClock.after(PROBE_SCORE_DELAY_MS, correct);
     stream.once('close', () => timer.cancel());
@@ -77,7 +70,7 @@ export async function execSession(
 ): Promise<ExecSession> {
   const how = { signal, killSignal: 'SIGHUP', graceMs: options.tty ? 0 : HANG_UP_MS } as const;
   const { exec, stream } = await startExec(docker, id, options, how);
-  void correctOomScores(docker.getContainer(id), () => processOf(exec));
+  void correctScores(docker.getContainer(id), exec);
   return new DockerSession(stream, {
     tty: options.tty,
     input: options.tty && options.stdin ? terminalInputOf(exec) : undefined,
@@ -208,7 +201,7 @@ async function startExec(
     abortSignal: signal,
   });
   const kill = () => {
-    systemClock.after(graceMs, () => void signalCommand(exec, killSignal));
+    systemClock.after(graceMs, () => void signalExec(exec, killSignal));
   };
   try {
     const start = { hijack: true, stdin: true, Tty: options.tty, abortSignal: signal };
@@ -297,28 +290,20 @@ async function terminalInputOf(exec: Docker.Exec): Promise<Writable | undefined>
   return started && openTerminalInput(started);
 }
 
-/**
- * Sends `signal` to an exec's process group by its host pid: Docker has no call for that, and leaves
- * it running when the client disconnects. Never rejects.
- */
-async function signalCommand(exec: Docker.Exec, signal: 'SIGKILL' | 'SIGHUP'): Promise<void> {
+/** Docker leaves a command running when its client disconnects. Never rejects. */
+async function signalExec(exec: Docker.Exec, signal: 'SIGKILL' | 'SIGHUP'): Promise<void> {
   const started = await processOf(exec);
-  // Ignore errors: the process may exit at any time.
-  if (started) await signalProcess(started.pid, started.containerId, signal).catch(() => {});
+  if (started) await signalCommand(started.pid, started.containerId, signal);
 }
 
-/** Checks the cgroup first: the pid may have been reused. */
-async function signalProcess(
-  pid: number,
-  containerId: string,
-  signal: 'SIGKILL' | 'SIGHUP',
-): Promise<void> {
-  const groups = await readFile(`/proc/${pid}/cgroup`, 'utf8');
-  if (!groups.includes(containerId)) return;
-  const own = await readProcessStat(pid);
-  const shim = own && (await readProcessStat(own.parent));
-  // The runtime gives each exec a process group. Under crun before 1.20 the command is not that
-  // group's leader. A runtime that makes no group leaves the command in the shim's.
-  const hasOwnGroup = own && shim && own.group > 1 && own.group !== shim.group;
-  process.kill(hasOwnGroup ? -own.group : pid, signal);
+/** Corrects the OOM scores once the command has started, except under runc. Never rejects. */
+async function correctScores(container: Docker.Container, exec: Docker.Exec): Promise<void> {
+  try {
+    const { Id, State, HostConfig } = await container.inspect();
+    if (RUNC.includes(HostConfig.Runtime ?? '')) return;
+    await processOf(exec);
+    await correctOomScores({ id: Id, pid: State.Pid, score: HostConfig.OomScoreAdj ?? 0 });
+  } catch {
+    // The container has ended, or Docker has.
+  }
 }

@@ -1,0 +1,147 @@
+/** Runs an exec probe with ExecSync. A probe that ends quickly costs that one call. */
+
+import { Code, ConnectError } from '@connectrpc/connect';
+import { abortableWait, sleep } from '../../../../../../src/lib/async.ts';
+import { messageOf } from '../../../../../../src/lib/errors.ts';
+import { readProcessStat } from '../../../../../../src/lib/linux/process-stat.ts';
+import { PROBE_SCORE_DELAY_MS } from '../../exec-limits.ts';
+import { signalTargetOf } from '../../exec-signal.ts';
+import { call } from '../cri.ts';
+import type { ExecRecord } from './exec-records.ts';
+import { type ExecComponents, type ExecTarget, execTarget } from './exec-target.ts';
+import { CANNOT_RUN, startFailureIn } from './exit-status.ts';
+
+export type ProbeResult =
+  | { readonly exitCode: number; readonly output: Buffer }
+  | 'too-much-output';
+
+/** A probe that runs is checked at this interval for a command that has exited. */
+const CHECK_MS = 500;
+/** The time for which containerd's answer about a container is awaited. */
+const INSPECT_MS = 10_000;
+
+/** On abort it rejects at once, and kills the command with its children. */
+export function runProbe(
+  components: ExecComponents,
+  { id, command }: { readonly id: string; readonly command: readonly string[] },
+  signal: AbortSignal,
+): Promise<ProbeResult> {
+  return call('running a command', signal, async () => {
+    const probe = new Probe(components, id, command);
+    try {
+      const { exitCode, stdout, stderr } = await abortableWait(probe.answer, signal);
+      return { exitCode, output: Buffer.concat([stdout, stderr]) };
+    } catch (error) {
+      if (signal.aborted) void probe.kill();
+      if (ConnectError.from(error).code === Code.ResourceExhausted) return 'too-much-output';
+      const failure = startFailureIn(messageOf(error));
+      if (failure === undefined) throw error;
+      return { exitCode: CANNOT_RUN, output: Buffer.from(failure) };
+    }
+  });
+}
+
+class Probe {
+  readonly answer: Promise<{ exitCode: number; stdout: Uint8Array; stderr: Uint8Array }>;
+  readonly #components: ExecComponents;
+  readonly #id: string;
+  readonly #cancel = new AbortController();
+  #target: Promise<ExecTarget | undefined> | undefined;
+  #hasAnswer = false;
+  #killing: Promise<void> | undefined;
+
+  constructor(components: ExecComponents, id: string, command: readonly string[]) {
+    const { cri, clock, execs } = components;
+    this.#components = components;
+    this.#id = id;
+    const uncount = execs.countProbe(id);
+    const timers = [
+      clock.after(CHECK_MS, () => void this.#watch()),
+      clock.after(PROBE_SCORE_DELAY_MS, () => {
+        void this.#inspect().then((target) => target?.correctOomScores());
+      }),
+    ];
+    this.answer = cri.runtime
+      .execSync({ containerId: id, cmd: [...command] }, { signal: this.#cancel.signal })
+      .finally(() => {
+        this.#hasAnswer = true;
+        for (const timer of timers) timer.cancel();
+        // The exec of a cancelled call outlasts the call.
+        void Promise.resolve(this.#killing).then(uncount);
+      });
+  }
+
+  /** Never rejects. */
+  kill(): Promise<void> {
+    this.#killing ??= this.#kill();
+    return this.#killing;
+  }
+
+  /**
+   * At the cancellation of the call containerd kills the command, but not its children. The exec
+   * that disappears then was this probe's, so its process group is killed too.
+   */
+  async #kill(): Promise<void> {
+    const { execs, clock } = this.#components;
+    const bundle = (await this.#inspect())?.bundle;
+    if (bundle === undefined) return this.#cancel.abort();
+    // A call that is cancelled while the command starts may leave the command running.
+    const records = await execs.poll(async () => {
+      const unclaimed = await execs.unclaimedIn(bundle);
+      return this.#hasAnswer || unclaimed.length >= execs.probesIn(this.#id)
+        ? unclaimed
+        : undefined;
+    });
+    const groups = new Map<ExecRecord, number | undefined>();
+    for (const record of records ?? []) {
+      groups.set(record, await signalTargetOf(record.pid, this.#id));
+    }
+    if (this.#hasAnswer) return;
+    this.#cancel.abort();
+    const hadExited = [...groups.values()].includes(undefined);
+    if (hadExited) await this.#deleteExited(bundle);
+    await execs.poll(async () => {
+      for (const [record, group] of groups) {
+        if (group === undefined || (await readProcessStat(record.pid))) continue;
+        // Another probe of the container may have been cancelled at the same time.
+        if (!execs.claim(record, sleep(CHECK_MS, clock))) continue;
+        if (group < 0) killGroup(group);
+        return true;
+      }
+      return hadExited || undefined;
+    });
+  }
+
+  async #watch(): Promise<void> {
+    const bundle = (await this.#inspect())?.bundle;
+    while (bundle !== undefined && !this.#hasAnswer) {
+      await this.#deleteExited(bundle);
+      await sleep(CHECK_MS, this.#components.clock);
+    }
+  }
+
+  /** Ends the wait for output that a background child holds open. */
+  async #deleteExited(bundle: string): Promise<void> {
+    const { cri, execs } = this.#components;
+    for (const { execId, pid } of await execs.unclaimedIn(bundle)) {
+      if (await readProcessStat(pid)) continue;
+      const { deleteExec } = await import('./delete-exec.ts');
+      await deleteExec(cri, this.#id, execId);
+    }
+  }
+
+  #inspect(): Promise<ExecTarget | undefined> {
+    this.#target ??= execTarget(this.#components, this.#id, AbortSignal.timeout(INSPECT_MS)).catch(
+      () => undefined,
+    );
+    return this.#target;
+  }
+}
+
+function killGroup(group: number): void {
+  try {
+    process.kill(group, 'SIGKILL');
+  } catch {
+    // The command had no children.
+  }
+}
