@@ -1,7 +1,7 @@
 /**
  * Tells which of a container's execs belongs to which call. Sessions start one at a time, and each
  * claims the exec that appears meanwhile. Probes neither wait nor claim, to stay cheap: they are
- * only counted, and their execs are those that no session has claimed.
+ * only listed, and their execs are those that no session has claimed.
  */
 
 import { sleep } from '../../../../../../src/lib/async.ts';
@@ -10,51 +10,58 @@ import type { Clock } from '../../../../../../src/lib/clock.ts';
 import { KeyedMutex } from '../../../../../../src/lib/keyed-mutex.ts';
 import { type ExecRecord, execRecordsIn } from './exec-records.ts';
 
-/** A command that is starting is polled with exponential backoff, for about half a minute. */
+type Place = { readonly id: string; readonly bundle: string };
+
+type Starting = {
+  /** True once containerd has sent anything, which it does only after the command's start. */
+  readonly hasAnswered: boolean;
+  readonly exit: Promise<unknown>;
+};
+
+/** A command that starts or dies is polled with exponential backoff, for about half a minute. */
 const POLLS_MAX = 120;
 const POLL_BACKOFF = { initialMs: 10, maxMs: 250 };
 
 export class ContainerExecs {
+  /** By container. Held while a probe is cancelled, so that only one exec is dying at a time. */
+  readonly cancellations = new KeyedMutex();
   readonly #clock: Clock;
   readonly #starts = new KeyedMutex();
-  /** The number of running probes, by container. */
-  readonly #probes = new Map<string, number>();
+  /** The running probes, with the ids of their containers. */
+  readonly #probes = new Map<object, string>();
   readonly #claimed = new Set<string>();
 
   constructor(clock: Clock) {
     this.#clock = clock;
   }
 
-  /** Counts a probe until the returned function is called. */
-  countProbe(id: string): () => void {
-    this.#probes.set(id, this.probesIn(id) + 1);
-    return () => {
-      if (this.probesIn(id) > 1) this.#probes.set(id, this.probesIn(id) - 1);
-      else this.#probes.delete(id);
-    };
+  /** Lists a probe until the returned function is called. */
+  addProbe(id: string, probe: object): () => void {
+    this.#probes.set(probe, id);
+    return () => void this.#probes.delete(probe);
   }
 
-  probesIn(id: string): number {
-    return this.#probes.get(id) ?? 0;
+  probesIn(id: string): object[] {
+    return [...this.#probes].flatMap(([probe, container]) => (container === id ? [probe] : []));
+  }
+
+  countRunning(probes: readonly object[]): number {
+    return probes.filter((probe) => this.#probes.has(probe)).length;
+  }
+
+  isClaimed({ execId }: ExecRecord): boolean {
+    return this.#claimed.has(execId);
   }
 
   async unclaimedIn(bundle: string): Promise<ExecRecord[]> {
-    return (await execRecordsIn(bundle)).filter(({ execId }) => !this.#claimed.has(execId));
-  }
-
-  /** Returns false if the exec is claimed already. */
-  claim({ execId }: ExecRecord, until: Promise<unknown>): boolean {
-    if (this.#claimed.has(execId)) return false;
-    this.#claimed.add(execId);
-    void until.then(() => this.#claimed.delete(execId));
-    return true;
+    return (await execRecordsIn(bundle)).filter((record) => !this.isClaimed(record));
   }
 
   /**
    * Runs `start` while no other session of the container starts. `record` resolves with the new
    * exec, or with undefined if the command has ended before it was seen.
    */
-  async startSession<T extends { readonly hasEnded: boolean; readonly exit: Promise<unknown> }>(
+  async startSession<T extends Starting>(
     { id, bundle }: { readonly id: string; readonly bundle: string | undefined },
     start: () => Promise<T>,
     signal: AbortSignal,
@@ -64,12 +71,7 @@ export class ContainerExecs {
     try {
       const known = new Set((await execRecordsIn(bundle)).map(({ execId }) => execId));
       const command = await start();
-      const record = this.poll(async () => {
-        if (command.hasEnded) return { found: undefined };
-        const found = await this.#newRecord(id, bundle, known);
-        return found && this.claim(found, command.exit) ? { found } : undefined;
-      });
-      return { command, record: record.then((result) => result?.found).finally(release) };
+      return { command, record: this.#claim({ id, bundle }, command, known).finally(release) };
     } catch (error) {
       release();
       throw error;
@@ -86,16 +88,37 @@ export class ContainerExecs {
     return undefined;
   }
 
-  /** A single new exec is the session's only if the probes cannot account for it. */
-  async #newRecord(
-    id: string,
-    bundle: string,
+  /**
+   * A new exec is the session's if no probe can account for it. Either it has outlasted all probes
+   * that ran when it was first seen, or it is the only new one and there are more execs than probes.
+   */
+  async #claim(
+    { id, bundle }: Place,
+    command: Starting,
     known: ReadonlySet<string>,
   ): Promise<ExecRecord | undefined> {
-    const probesBefore = this.probesIn(id);
-    const unclaimed = await this.unclaimedIn(bundle);
-    const fresh = unclaimed.filter(({ execId }) => !known.has(execId));
-    const probes = Math.max(probesBefore, this.probesIn(id));
-    return fresh.length === 1 && unclaimed.length > probes ? fresh[0] : undefined;
+    const suspects = new Map<string, readonly object[]>();
+    const result = await this.poll(async () => {
+      // These are read before the execs, which may change meanwhile.
+      const { hasAnswered } = command;
+      const cleared = [...suspects].filter(([, probes]) => this.countRunning(probes) === 0);
+      const before = this.probesIn(id);
+      const unclaimed = await this.unclaimedIn(bundle);
+      const probes = [...new Set([...before, ...this.probesIn(id)])];
+      const fresh = unclaimed.filter(({ execId }) => !known.has(execId));
+      if (fresh.length === 0 && hasAnswered) return { record: undefined };
+      if (fresh.length === 1 && unclaimed.length > probes.length) return { record: fresh[0] };
+      for (const record of fresh) {
+        if (cleared.some(([execId]) => execId === record.execId)) return { record };
+        if (!suspects.has(record.execId)) suspects.set(record.execId, probes);
+      }
+      return undefined;
+    });
+    const record = result?.record;
+    if (record !== undefined) {
+      this.#claimed.add(record.execId);
+      void command.exit.then(() => this.#claimed.delete(record.execId));
+    }
+    return record;
   }
 }

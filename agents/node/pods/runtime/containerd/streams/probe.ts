@@ -17,8 +17,8 @@ export type ProbeResult =
 
 /** A probe that runs is checked at this interval for a command that has exited. */
 const CHECK_MS = 500;
-/** The time for which containerd's answer about a container is awaited. */
-const INSPECT_MS = 10_000;
+/** The longest wait for containerd's answer about a container, and for other cancellations. */
+const WAIT_MS = 30_000;
 
 /** On abort it rejects at once, and kills the command with its children. */
 export function runProbe(
@@ -32,7 +32,7 @@ export function runProbe(
       const { exitCode, stdout, stderr } = await abortableWait(probe.answer, signal);
       return { exitCode, output: Buffer.concat([stdout, stderr]) };
     } catch (error) {
-      if (signal.aborted) void probe.kill();
+      if (signal.aborted) probe.kill();
       if (ConnectError.from(error).code === Code.ResourceExhausted) return 'too-much-output';
       const failure = startFailureIn(messageOf(error));
       if (failure === undefined) throw error;
@@ -54,7 +54,7 @@ class Probe {
     const { cri, clock, execs } = components;
     this.#components = components;
     this.#id = id;
-    const uncount = execs.countProbe(id);
+    const remove = execs.addProbe(id, this);
     const timers = [
       clock.after(CHECK_MS, () => void this.#watch()),
       clock.after(PROBE_SCORE_DELAY_MS, () => {
@@ -67,49 +67,57 @@ class Probe {
         this.#hasAnswer = true;
         for (const timer of timers) timer.cancel();
         // The exec of a cancelled call outlasts the call.
-        void Promise.resolve(this.#killing).then(uncount);
+        void Promise.resolve(this.#killing).then(remove);
       });
   }
 
-  /** Never rejects. */
-  kill(): Promise<void> {
-    this.#killing ??= this.#kill();
-    return this.#killing;
+  kill(): void {
+    this.#killing ??= this.#kill()
+      // Other cancellations have taken too long. containerd still kills the command itself.
+      .catch(() => {})
+      .then(() => this.#cancel.abort());
+  }
+
+  async #kill(): Promise<void> {
+    const { execs } = this.#components;
+    const bundle = (await this.#inspect())?.bundle;
+    if (bundle === undefined) return;
+    // A call that is cancelled while the command starts may leave the command running.
+    await execs.poll(async () => {
+      const { length } = await execs.unclaimedIn(bundle);
+      return this.#hasAnswer || length >= execs.probesIn(this.#id).length || undefined;
+    });
+    const release = await execs.cancellations.take(this.#id, AbortSignal.timeout(WAIT_MS));
+    await this.#cancelWithChildren(bundle).finally(release);
   }
 
   /**
-   * At the cancellation of the call containerd kills the command, but not its children. The exec
-   * that disappears then was this probe's, so its process group is killed too.
+   * At the cancellation containerd kills the command, but not its children. The exec that disappears
+   * then was this probe's, unless another probe has just ended. Its process group is killed too.
    */
-  async #kill(): Promise<void> {
-    const { execs, clock } = this.#components;
-    const bundle = (await this.#inspect())?.bundle;
-    if (bundle === undefined) return this.#cancel.abort();
-    // A call that is cancelled while the command starts may leave the command running.
-    const records = await execs.poll(async () => {
-      const unclaimed = await execs.unclaimedIn(bundle);
-      return this.#hasAnswer || unclaimed.length >= execs.probesIn(this.#id)
-        ? unclaimed
-        : undefined;
-    });
-    const groups = new Map<ExecRecord, number | undefined>();
-    for (const record of records ?? []) {
-      groups.set(record, await signalTargetOf(record.pid, this.#id));
+  async #cancelWithChildren(bundle: string): Promise<void> {
+    const { execs } = this.#components;
+    const others = execs.probesIn(this.#id).filter((probe) => probe !== this);
+    const targets = new Map<ExecRecord, number | undefined>();
+    for (const record of await execs.unclaimedIn(bundle)) {
+      targets.set(record, await signalTargetOf(record.pid, this.#id));
     }
-    if (this.#hasAnswer) return;
+    if (this.#hasAnswer || targets.size === 0) return;
     this.#cancel.abort();
-    const hadExited = [...groups.values()].includes(undefined);
-    if (hadExited) await this.#deleteExited(bundle);
+    let gone = 0;
     await execs.poll(async () => {
-      for (const [record, group] of groups) {
-        if (group === undefined || (await readProcessStat(record.pid))) continue;
-        // Another probe of the container may have been cancelled at the same time.
-        if (!execs.claim(record, sleep(CHECK_MS, clock))) continue;
-        if (group < 0) killGroup(group);
-        return true;
+      // The answer of a probe follows the end of its exec, so `gone` is that of the last poll.
+      if (gone > others.length - execs.countRunning(others)) return true;
+      for (const [record, target] of targets) {
+        if (execs.isClaimed(record)) targets.delete(record);
+        if (!targets.has(record) || (await readProcessStat(record.pid))) continue;
+        if (target !== undefined && target < 0) killGroup(target);
+        targets.delete(record);
+        gone++;
       }
-      return hadExited || undefined;
+      return targets.size === 0 || undefined;
     });
+    await this.#deleteExited(bundle);
   }
 
   async #watch(): Promise<void> {
@@ -131,7 +139,7 @@ class Probe {
   }
 
   #inspect(): Promise<ExecTarget | undefined> {
-    this.#target ??= execTarget(this.#components, this.#id, AbortSignal.timeout(INSPECT_MS)).catch(
+    this.#target ??= execTarget(this.#components, this.#id, AbortSignal.timeout(WAIT_MS)).catch(
       () => undefined,
     );
     return this.#target;

@@ -34,6 +34,7 @@ export class RemoteCommand {
   /** Undefined while the output has a reader. */
   #discardedBytes: number | undefined;
   #hasEnded = false;
+  #hasOutput = false;
   #change = Promise.withResolvers<void>();
 
   /** `wanted` selects the output that is passed on. containerd starts once all streams are open. */
@@ -70,6 +71,10 @@ export class RemoteCommand {
 
   get hasEnded(): boolean {
     return this.#hasEnded;
+  }
+
+  get hasAnswered(): boolean {
+    return this.#hasOutput || this.#hasEnded;
   }
 
   async *output(): AsyncGenerator<ExecOutput, void, undefined> {
@@ -145,6 +150,7 @@ export class RemoteCommand {
   }
 
   async #receive(output: ExecOutput): Promise<void> {
+    this.#hasOutput = true;
     if (this.#discardedBytes !== undefined) {
       this.#discardedBytes += output.data.length;
       if (this.#discardedBytes > DISCARDED_BYTES_MAX) this.#client.abort();

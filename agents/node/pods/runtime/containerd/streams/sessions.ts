@@ -98,6 +98,7 @@ function startCommand(
     void record.then(async (found) => {
       await target.correctOomScores();
       if (found) await closeAfterExit(components, command, { id, ...found });
+      else command.readRest();
     });
     const end = async ({ signal, graceMs }: Ending) => {
       const [found] = await Promise.all([record, sleep(graceMs, clock)]);
@@ -112,7 +113,9 @@ function startCommand(
       if (!command.hasEnded) void end(ending);
     };
     // containerd does not end a command when it loses the command's streams.
-    void command.exit.then(({ kind }) => (kind === 'failed' ? end(ending) : undefined));
+    void command.exit.then(async ({ kind }) => {
+      if (kind === 'failed' && (await record)) await end(ending);
+    });
     const session = sessionOf(command, { leave, signal });
     // A terminal has no end of input. containerd would only drop its output, and wait.
     const hangUp = () => void end({ signal: 'SIGHUP', graceMs: HANG_UP_MS });
