@@ -1,6 +1,6 @@
 /**
  * Writes agents/node/pods/runtime/containerd/generated: the calls of containerd's own API that the
- * image store needs beyond CRI. The source is the descriptors that are compiled into containerd.
+ * adapter needs beyond CRI. The source is the descriptors that are compiled into containerd.
  * All other calls and their messages are left out, since a node keeps descriptors in memory.
  *
  *   node scripts/generate-containerd.ts <containerd 2.x binary> <protoc-gen-es of @bufbuild/protobuf's version>
@@ -19,6 +19,7 @@ const CALLS = {
   introspection: ['Plugins', 'Server'],
   leases: ['Create', 'Delete', 'AddResource', 'ListResources'],
   snapshots: ['Prepare', 'View', 'Commit', 'Stat', 'Usage'],
+  tasks: ['DeleteProcess'],
 };
 /** The fields to leave out. Their types are from further files. */
 const UNUSED_FIELDS = ['payloads', 'platforms', 'init_err', 'deprecations'];

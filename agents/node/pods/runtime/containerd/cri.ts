@@ -7,6 +7,9 @@ import { messageOf, SkeinError } from '../../../../../src/lib/errors.ts';
 import { ImageService, RuntimeService } from '../../plugins/generated/cri.generated.ts';
 import { dialGrpc, type GrpcChannel } from '../../plugins/grpc.ts';
 
+/** The headers with which a call of containerd's own services reaches CRI's objects. */
+export const CRI_NAMESPACE = { 'containerd-namespace': 'k8s.io' };
+
 /** containerd's own limit for what it sends. */
 const MESSAGE_BYTES_MAX = 16 * 1024 * 1024;
 

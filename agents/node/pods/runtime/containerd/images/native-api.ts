@@ -9,6 +9,7 @@ import type { Clock } from '../../../../../../src/lib/clock.ts';
 import { SkeinError } from '../../../../../../src/lib/errors.ts';
 import { ContentFiles } from '../../content-files.ts';
 import type { Cri } from '../cri.ts';
+import { CRI_NAMESPACE } from '../cri.ts';
 import { Content } from '../generated/content.generated.ts';
 import { Diff } from '../generated/diff.generated.ts';
 import { Images } from '../generated/images.generated.ts';
@@ -22,13 +23,12 @@ export type Scope = CallOptions & { readonly signal: AbortSignal };
 /** containerd's garbage collection spares what calls with these options write. */
 export type Lease = Scope & { readonly id: string };
 
-const NAMESPACE = { 'containerd-namespace': 'k8s.io' };
 /** containerd ends the lease of a killed process after this time. The longest pull takes less. */
 const LEASE_MS = 7 * 3_600_000;
 const RELEASE_MS = 10_000;
 const SNAPSHOTTER_PLUGIN = 'io.containerd.snapshotter.v1';
 
-export const scopeOf = (signal: AbortSignal): Scope => ({ signal, headers: NAMESPACE });
+export const scopeOf = (signal: AbortSignal): Scope => ({ signal, headers: CRI_NAMESPACE });
 
 /** For `catch`: resolves with undefined if containerd answered with this status. */
 export const ignoring =
@@ -65,7 +65,7 @@ export class NativeApi {
       { id, labels: { 'containerd.io/gc.expire': expiry } },
       scopeOf(signal),
     );
-    return { id, signal, headers: { ...NAMESPACE, 'containerd-lease': id } };
+    return { id, signal, headers: { ...CRI_NAMESPACE, 'containerd-lease': id } };
   }
 
   /** Ends a lease, if it exists. With `sync`, what only that lease has kept is deleted at once. */

@@ -5,50 +5,10 @@
  */
 
 import type { Message } from '@bufbuild/protobuf';
-import { create, createFileRegistry } from '@bufbuild/protobuf';
-import type { GenMessage, GenService } from '@bufbuild/protobuf/codegenv2';
-import { FieldDescriptorProto_Type, FileDescriptorProtoSchema } from '@bufbuild/protobuf/wkt';
-import type { Cri } from '../cri.ts';
+import { CRI_NAMESPACE, type Cri } from '../cri.ts';
+import { Tasks } from '../generated/tasks.generated.ts';
 
-type Request = Message & { containerId: string; execId: string };
-type Tasks = GenService<{
-  deleteProcess: { methodKind: 'unary'; input: GenMessage<Request>; output: GenMessage<Message> };
-}>;
-
-const PACKAGE = 'containerd.services.tasks.v1';
-const type = FieldDescriptorProto_Type.STRING;
-
-/** The one method that is used of containerd's api/services/tasks/v1/tasks.proto. */
-const FILE = create(FileDescriptorProtoSchema, {
-  name: 'tasks.proto',
-  package: PACKAGE,
-  syntax: 'proto3',
-  messageType: [
-    {
-      name: 'DeleteProcessRequest',
-      field: [
-        { name: 'container_id', number: 1, type },
-        { name: 'exec_id', number: 2, type },
-      ],
-    },
-    { name: 'DeleteResponse' },
-  ],
-  service: [
-    {
-      name: 'Tasks',
-      method: [
-        {
-          name: 'DeleteProcess',
-          inputType: `.${PACKAGE}.DeleteProcessRequest`,
-          outputType: `.${PACKAGE}.DeleteResponse`,
-        },
-      ],
-    },
-  ],
-});
-const TASKS = createFileRegistry(FILE, () => undefined).getService(`${PACKAGE}.Tasks`) as Tasks;
-
-const OPTIONS = { headers: { 'containerd-namespace': 'k8s.io' }, timeoutMs: 30_000 };
+const DEADLINE_MS = 30_000;
 
 /**
  * The shim waits up to two seconds for the output, as it does under Docker, and then closes the
@@ -56,7 +16,7 @@ const OPTIONS = { headers: { 'containerd-namespace': 'k8s.io' }, timeoutMs: 30_0
  */
 export async function deleteExec(cri: Cri, containerId: string, execId: string): Promise<void> {
   await cri
-    .client(TASKS)
-    .deleteProcess({ containerId, execId }, OPTIONS)
+    .client(Tasks)
+    .deleteProcess({ containerId, execId }, { headers: CRI_NAMESPACE, timeoutMs: DEADLINE_MS })
     .catch(() => {});
 }

@@ -97,10 +97,12 @@ class Probe {
    */
   async #cancelWithChildren(bundle: string): Promise<void> {
     const { execs } = this.#components;
+    await this.#deleteExited(bundle);
     const others = execs.probesIn(this.#id).filter((probe) => probe !== this);
-    const targets = new Map<ExecRecord, number | undefined>();
+    const targets = new Map<ExecRecord, number>();
     for (const record of await execs.unclaimedIn(bundle)) {
-      targets.set(record, await signalTargetOf(record.pid, this.#id));
+      const target = await signalTargetOf(record.pid, this.#id);
+      if (target !== undefined) targets.set(record, target);
     }
     if (this.#hasAnswer || targets.size === 0) return;
     this.#cancel.abort();
@@ -111,13 +113,12 @@ class Probe {
       for (const [record, target] of targets) {
         if (execs.isClaimed(record)) targets.delete(record);
         if (!targets.has(record) || (await readProcessStat(record.pid))) continue;
-        if (target !== undefined && target < 0) killGroup(target);
+        if (target < 0) killGroup(target);
         targets.delete(record);
         gone++;
       }
       return targets.size === 0 || undefined;
     });
-    await this.#deleteExited(bundle);
   }
 
   async #watch(): Promise<void> {
