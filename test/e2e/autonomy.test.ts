@@ -5,10 +5,10 @@
 
 import { readFile, rm, writeFile } from 'node:fs/promises';
 import t from 'tap';
-import { loadLab } from '../../src/lab/state.ts';
 import type { Pod } from '../../src/resources/generated/kinds.ts';
 import { openShop } from './ingress/shop.ts';
 import { TestCluster, waitFor } from './support/cluster.ts';
+import type { PodContainer } from './support/host-runtime.ts';
 import { httpGet } from './support/http.ts';
 import { SKEIN } from './support/program.ts';
 
@@ -65,28 +65,9 @@ const ready = ({ status }: Pod): boolean =>
 /** Sends a request from the host itself. */
 const ask = (host: string, address: string) => httpGet(cluster, host, `http://${address}/`);
 
-type Life = { readonly pod: string; readonly id: string; readonly startedAt: string };
+const running = (host: string) => cluster.runtimeOn(host).running();
 
-/** Returns the running containers of pods without sandboxes, sorted by pod. */
-async function running(host: string): Promise<readonly Life[]> {
-  // Containers that end between the two commands are omitted, and docker inspect fails.
-  const inspect = 'docker inspect $(docker ps -q --no-trunc) || true';
-  const found = JSON.parse((await cluster.onHost(host, ['sh', '-c', inspect])) || '[]') as {
-    Id: string;
-    Config: { Labels: Readonly<Record<string, string>> };
-    State: { StartedAt: string };
-  }[];
-  return found
-    .filter(({ Config }) => Config.Labels['io.kubernetes.container.name'] !== undefined)
-    .map(({ Id, Config, State }) => ({
-      pod: Config.Labels['io.kubernetes.pod.name'] ?? '',
-      id: Id,
-      startedAt: State.StartedAt,
-    }))
-    .sort((one, other) => (one.pod < other.pod ? -1 : 1));
-}
-
-const podsIn = (containers: readonly Life[]): string[] => containers.map(({ pod }) => pod);
+const podsIn = (containers: readonly PodContainer[]): string[] => containers.map(({ pod }) => pod);
 
 const givenUp = async (host: string, by: string) =>
   waitFor(`${by} to give ${host} up`, async () => {
@@ -100,14 +81,6 @@ async function healed(host: string): Promise<void> {
     const status = await cluster.status(host);
     return status?.quorum && status.members.every((member) => member.ready === 'True');
   });
-}
-
-/** Also continues dockerd's parent: nsenter stops itself together with its child. */
-async function signalDocker(host: string, signal: 'SIGSTOP' | 'SIGCONT'): Promise<void> {
-  const pid = (await loadLab(cluster.name)).state.hosts[host]?.dockerd?.pid;
-  const parent = /^PPid:\s*(\d+)$/m.exec(await readFile(`/proc/${pid}/status`, 'utf8'))?.[1];
-  process.kill(Number(pid), signal);
-  if (signal === 'SIGCONT') process.kill(Number(parent), signal);
 }
 
 t.before(async () => {
@@ -136,7 +109,7 @@ t.test(
     t.notOk((await cluster.report(host)).quorum, 'still cut off');
     // Containers that ended are restarted from the node's checkpoint.
     const old = before.find(({ pod }) => pod === 'falls');
-    await cluster.onHost(host, ['docker', 'kill', old?.id ?? '']);
+    await cluster.runtimeOn(host).kill(old?.id ?? '');
     const again = await waitFor('the container to be started again', async () => {
       const now = await running(host);
       const fresh = now.find(({ pod, id }) => pod === 'falls' && id !== old?.id);
@@ -181,11 +154,8 @@ t.test(
     t.match(await waitFor('the service', () => ask(host, SERVICE_IP)), /hello/);
     t.match(await ask(host, `${cluster.address(host)}:${NODE_PORT}`), /hello/, 'the node port');
     t.match(await ask(host, `${cluster.address(host)}:${HOST_PORT}`), /hello/, 'the host port');
-    const exec = ['docker', 'exec', back[0]?.id ?? '', 'sh', '-c'];
-    t.equal(
-      await cluster.onHost(host, [...exec, 'echo $word; cat /settings/word']),
-      'flock\nflock',
-    );
+    const command = ['sh', '-c', 'echo $word; cat /settings/word'];
+    t.equal(await cluster.runtimeOn(host).exec(back[0]?.id, command), 'flock\nflock');
 
     await healed(host);
     const after = await until('the pod to be ready', 'returns', ready);
@@ -260,7 +230,7 @@ spec:
 });
 
 t.test(
-  'autonomy: a fencing lease kills a pod without Skein and Docker, then it is replaced',
+  'autonomy: a fencing lease kills a pod without Skein and its runtime, then it is replaced',
   async (t) => {
     await cluster.apply(`
 apiVersion: apps/v1
@@ -288,10 +258,10 @@ spec:
 
     await cluster.isolate(host);
     await cluster.kill(host);
-    await signalDocker(host, 'SIGSTOP');
+    await cluster.hangRuntime(host);
     await waitFor('its processes to be killed', async () => (await processes()) === '');
     t.equal((await podOn('db-0', other)).metadata.uid, metadata.uid, 'killed before it is deleted');
-    await signalDocker(host, 'SIGCONT');
+    await cluster.pause(host, false);
     await cluster.startHost(host);
     const isSuccessor = (pod: Pod) => ready(pod) && pod.metadata.uid !== metadata.uid;
     t.not((await until('another db-0', 'db-0', isSuccessor, other)).spec.nodeName, host);
@@ -316,9 +286,7 @@ t.test(
     const host = 'node1';
     const shop = await openShop(t, cluster, { hosts: [host, 'node2'] });
     await shop.untilServedBy(host, 'node2');
-    const till = '$(docker ps -q -f label=io.kubernetes.container.name=till)';
-    const inTill = (script: string) =>
-      cluster.onHost(host, ['sh', '-c', `docker exec ${till} sh -c '${script}'`]);
+    const inTill = (script: string) => cluster.runtimeOn(host).shell('till', script);
     const connectToApi = () => inTill(`nc -w 2 ${cluster.address(host)} 6443 -e echo`);
     await connectToApi();
     await cluster.apply(`

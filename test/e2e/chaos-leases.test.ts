@@ -4,6 +4,7 @@ import t from 'tap';
 import type { Pod } from '../../src/resources/generated/kinds.ts';
 import { byApp, ChaosNamespace } from './support/chaos.ts';
 import { TestCluster, waitFor } from './support/cluster.ts';
+import { plainId } from './support/host-runtime.ts';
 import { SKEIN } from './support/program.ts';
 
 const cluster = await TestCluster.start(t, {
@@ -18,14 +19,19 @@ const HOSTS = [...REPLICAS, WORKER];
 
 /** For each container its freezer and the nftables rules that it sees, then the processes of faults. */
 const STATE = `
-for pid in $(docker ps -q | sort | xargs docker inspect -f '{{.State.Pid}}'); do
+for pid; do
   v1=/sys/fs/cgroup/freezer$(sed -n 's/^[0-9]*:freezer://p' /proc/$pid/cgroup)/freezer.state
   v2=/sys/fs/cgroup$(sed -n 's/^0:://p' /proc/$pid/cgroup)/cgroup.freeze
   echo $pid $(cat $v1 $v2 2> /dev/null | sed 's/^1$/FROZEN/') $(nsenter -n -t $pid nft list tables)
 done
 grep -las -e skein-[f]aults -e stress-[n]g /proc/[0-9]*/cmdline | wc -l`;
 
-const stateOf = (host: string) => cluster.onHost(host, ['sh', '-c', STATE]);
+async function stateOf(host: string): Promise<string> {
+  const ids = (await cluster.runningContainers(host)).map(({ id }) => id).sort();
+  const pids = await Promise.all(ids.map((id) => cluster.runtimeOn(host).pid(id)));
+  return cluster.onHost(host, ['sh', '-c', STATE, 'state', ...pids]);
+}
+
 const isFrozen = async (host: string) => /FROZEN/.test(await stateOf(host));
 const leasesOf = (host: string) =>
   cluster.onHost(host, ['sh', '-c', 'ls /run/skein-faults || true']);
@@ -178,7 +184,7 @@ t.test('leases: StressChaos stays within the limits, and follows a container-kil
   const isStressed =
     (id = '') =>
     async () =>
-      (await stressed()).includes(id.replace('docker://', ''));
+      (await stressed()).includes(plainId(id));
   await readyIs('node1', true);
   await chaos.inject('StressChaos', 'load', { ...on, stressors });
   const first = await mainOn('node1');
@@ -204,7 +210,7 @@ t.test('leases: StressChaos stays within the limits, and follows a container-kil
     lastState: { terminated: { exitCode: 137 } },
   });
   await waitFor('the stress of the new container', isStressed(second.containerID));
-  const name = first?.containerID?.replace('docker://', '');
+  const name = plainId(first?.containerID);
   const find = ['sh', '-c', `find /sys/fs/cgroup -name '*${name}*' 2> /dev/null || true`];
   t.equal(await cluster.onHost('node1', find), '', 'no cgroup of the old container is left');
   t.ok(((await chaos.pause('StressChaos', 'load')).counters?.['cpuSeconds'] ?? 0) > 0);

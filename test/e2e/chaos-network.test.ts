@@ -28,9 +28,7 @@ const { k } = chaos;
 async function server(app: string, nodeName: string): Promise<Server> {
   const [pod] = await chaos.server(app, { nodeName });
   const { metadata, status } = pod as Pod;
-  const filter = `label=io.kubernetes.pod.name=${metadata.name}`;
-  const inspect = `docker inspect -f '{{.State.Pid}}' $(docker ps -lq --filter ${filter})`;
-  const pid = (await cluster.onHost(nodeName, ['sh', '-c', inspect])).trim();
+  const pid = await cluster.runtimeOn(nodeName).pid(status?.containerStatuses?.[0]?.containerID);
   const netns = `/proc/${await cluster.pid(nodeName)}/root/proc/${pid}/ns/net`;
   const echo = udpIn(netns, '::', 7).unref();
   echo.on('message', (_text, { port, address }) => echo.send(app, port, address));

@@ -155,7 +155,7 @@ t.test('node chaos: a drain moves pods away, and its end uncordons', async (t) =
   await waitFor('the uncordon', async () => !(await isCordoned()));
 });
 
-t.test('node chaos: Docker, Skein and whole hosts restart once', async (t) => {
+t.test('node chaos: the runtime, Skein and whole hosts restart once', async (t) => {
   const startOf = (host: string, pid: string) =>
     cluster.onHost(host, ['sh', '-c', `sed 's/.*) //' /proc/${pid}/stat | cut -d' ' -f20`]);
   const victim = await follower();
@@ -163,7 +163,9 @@ t.test('node chaos: Docker, Skein and whole hosts restart once', async (t) => {
     [
       WORKER,
       { action: 'kill', process: 'docker' },
-      '$(cat /run/docker.pid)',
+      (await cluster.runtime(WORKER)) === 'docker'
+        ? '$(cat /run/docker.pid)'
+        : '$(pgrep -x containerd)',
       { processesKilled: 1 },
     ],
     [WORKER, { action: 'restart' }, '$(cat /var/lib/skein/lock)', { processesRestarted: 1 }],
@@ -175,7 +177,7 @@ t.test('node chaos: Docker, Skein and whole hosts restart once', async (t) => {
     await chaos.create(KIND, spec.action, { ...spec, ...on(host) });
     t.has(await finished(spec.action), { effect: 'Proven', counters }, spec.action);
     await waitFor('a new process', async () => (await startOf(host, pid)) !== before);
-    await waitFor('Docker', () => cluster.onHost(host, ['docker', 'version']));
+    await waitFor('the runtime', () => cluster.containers(host));
   }
 });
 

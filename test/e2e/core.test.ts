@@ -283,7 +283,7 @@ t.test('core: what is deleted leaves no object, container, volume or rule', asyn
     objects: () => kubectl('get pods,replicasets,endpointslices -l app -o name'),
   };
   for (const node of hosts) {
-    traces[`containers on ${node}`] = () => onHost(node, 'docker ps --all --quiet');
+    traces[`containers on ${node}`] = () => cluster.runtimeOn(node).allIds();
     traces[`volumes on ${node}`] = () =>
       onHost(node, `find /var/lib/skein | sed -nE '/${uids.join('|')}/p'`);
     traces[`rules on ${node}`] = () =>

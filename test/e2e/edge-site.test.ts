@@ -60,8 +60,8 @@ await t.test('edge site: the application answers at its address', { timeout: 0 }
   await cluster.startHost('node1', up.replace('sudo skein up --service ', '').split(' '));
   await untilWell();
   // There is no registry, so a stand-in has the name of the page's image.
-  const tag = ['docker', 'tag', 'nginx:latest', 'nginx:1.29'];
-  for (const host of cluster.hosts) await cluster.onHost(host, tag);
+  for (const host of cluster.hosts)
+    await cluster.runtimeOn(host).tagImage('nginx:latest', 'nginx:1.29');
   t.match(await onMachine(page.next()), service);
   await waitFor('its page', () => httpGet(cluster, 'witness', `http://${service}/`));
 });

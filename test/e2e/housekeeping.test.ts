@@ -128,7 +128,7 @@ t.test(
         /is ready and takes pods/.test(await why(`node/${WORKER}`)),
       ),
     );
-    await cluster.onHost(WORKER, ['docker', 'rmi', 'bzip2:1']);
+    await cluster.runtimeOn(WORKER).removeImage('bzip2:1');
   },
 );
 

@@ -35,8 +35,8 @@ async function leaderDies(t: Test, lab: VolumeLab): Promise<void> {
   ]);
   await store.exec('touch /data/go');
   await lab.kubectl('annotate', 'pod/edge-0', 'pod/store-0', ...HOOKS);
-  const load = 'docker save -o "$1" busybox && "$0" image load "$1"';
-  await cluster.onHost(first, ['sh', '-c', load, SKEIN, `${lab.directory}/image.tar`]);
+  await cluster.runtimeOn(first).saveImage('busybox', `${lab.directory}/image.tar`);
+  await cluster.onHost(first, [SKEIN, 'image', 'load', `${lab.directory}/image.tar`]);
   const url = `${lab.directory}/repository`;
   await cluster.onHost(writer, ['mkdir', '-p', url]);
   const secretRef = { namespace: 'default', name: 'keys' };

@@ -267,11 +267,7 @@ t.test(
       await waitFor('the Service', () => httpGet(cluster, UNTRUSTED, `http://${SERVICE_IP}/`)),
       /hello/,
     );
-    const inPod = (script: string) =>
-      cluster.onHost(UNTRUSTED, [
-        ...['sh', '-c'],
-        `docker exec $(docker ps -q -f label=io.kubernetes.container.name=web) sh -c '${script}'`,
-      ]);
+    const inPod = (script: string) => cluster.runtimeOn(UNTRUSTED).shell('web', script);
     t.match(await inPod(`echo $word; cat /data/word ${TOKEN}`), /^flock\nflock\neyJ/);
     t.match(
       await waitFor('the name', () => inPod('timeout 2 wget -q -O- http://edge.default')),

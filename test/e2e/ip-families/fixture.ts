@@ -98,18 +98,17 @@ export function answersAt(
   return Object.fromEntries(urls.map((url) => [url, answer]));
 }
 
-/** Asks every URL once. It enters the pod through Docker, which works without Skein. */
+/** Asks every URL once. It enters the pod through the runtime, which works without Skein. */
 export async function ask(
   { cluster, client }: Fixture,
   from: Origin,
   urls: readonly string[],
 ): Promise<Answers> {
   const [status] = client.history.at(-1)?.status?.containerStatuses ?? [];
-  const id = status?.containerID?.replace('docker://', '') ?? '';
-  const command = ['docker', 'exec', id, '/bin/node', '/program.mjs', 'query', ...urls];
+  const command = ['/bin/node', '/program.mjs', 'query', ...urls];
   const lines =
     from === 'pod'
-      ? (await cluster.onHost('node1', command)).split('\n')
+      ? (await cluster.runtimeOn('node1').exec(status?.containerID, command)).split('\n')
       : await Promise.all(urls.map((url) => httpGet(cluster, undefined, url).catch(() => '')));
   return Object.fromEntries(urls.map((url, index) => [url, lines[index] ?? '']));
 }

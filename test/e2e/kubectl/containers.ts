@@ -3,6 +3,7 @@
 import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import type { Test } from 'tap';
+import { LABEL } from '../../../agents/node/pods/common/labels.ts';
 import type { Pod } from '../../../src/resources/generated/kinds.ts';
 import { waitFor } from '../support/cluster.ts';
 import type { Kubectl } from './kubectl.ts';
@@ -194,11 +195,14 @@ export async function containerTests(t: Test, k: Kubectl): Promise<void> {
     t.equal(await k.run('get pod stubborn --ignore-not-found'), '');
     await waitFor('no container of it to be left anywhere', async () => {
       const all = await Promise.all(
-        k.cluster.hosts.map((host) =>
-          k.cluster.onHost(host, ['docker', 'ps', '--format', '{{.Names}}']),
-        ),
+        k.cluster.hosts.map((host) => k.cluster.runningContainers(host)),
       );
-      return !all.some((names) => names.includes(`stubborn_${k.namespace}`));
+      return !all
+        .flat()
+        .some(
+          ({ labels }) =>
+            labels[LABEL.podName] === 'stubborn' && labels[LABEL.podNamespace] === k.namespace,
+        );
     });
   });
 }

@@ -126,7 +126,7 @@ export async function readingTests(t: Test, k: Kubectl): Promise<void> {
     const node = await k.run(`describe node ${pod?.spec.nodeName}`);
     t.match(
       node,
-      /Ready +True[\s\S]*Container Runtime Version: +docker:\/\/[\s\S]*Non-terminated Pods/,
+      /Ready +True[\s\S]*Container Runtime Version: +(docker|containerd):\/\/[\s\S]*Non-terminated Pods/,
     );
     t.match(node, new RegExp(`${k.namespace} +${name}`));
     const deployment = await k.run('describe deployment web');

@@ -114,10 +114,11 @@ async function outages(t: Test, { cluster, pods, webIp }: Scene): Promise<void> 
   });
   await pod.ready();
   const shell = (script: string) => cluster.onHost(host, ['sh', '-c', script]);
-  const label = '-f label=io.kubernetes';
-  const find = `docker ps -q ${label}.pod.uid=${pod.history[0]?.metadata?.uid} ${label}.container.name=main`;
-  const lookUp = async () =>
-    (await shell(`docker exec $(${find}) nslookup web.${DOMAIN}`)).includes(`: ${webIp}\n`);
+  const runtime = cluster.runtimeOn(host);
+  const lookUp = async () => {
+    const id = await runtime.find({ podUid: pod.history[0]?.metadata?.uid, container: 'main' });
+    return (await runtime.exec(id, ['nslookup', `web.${DOMAIN}`])).includes(`: ${webIp}\n`);
+  };
   const resolverPid = () => shell("cut -d ' ' -f 1 /run/skein-daemons/dns/program");
 
   await t.test(

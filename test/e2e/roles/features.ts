@@ -140,15 +140,9 @@ async function skein({ cluster, host }: Trial, line: string): Promise<string> {
   return stdout + stderr;
 }
 
-/** Through Docker, which needs no quorum. */
+/** Through the runtime, which needs no quorum. */
 function inPod({ cluster, host }: Trial, script: string, pod = `till-${host}`): Promise<string> {
-  const container = `$(docker ps -q -f label=io.kubernetes.container.name=${pod})`;
-  return cluster.onHost(host, [
-    'sh',
-    '-c',
-    `timeout 20 docker exec ${container} sh -c "$0"`,
-    script,
-  ]);
+  return cluster.runtimeOn(host).shell(pod, script);
 }
 
 async function runPod(trial: Trial, manifest: string): Promise<void> {

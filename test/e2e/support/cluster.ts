@@ -20,6 +20,7 @@ import { loadLab } from '../../../src/lab/state.ts';
 import { waitUntil } from '../../../src/lab/wait.ts';
 import { readProcessStat } from '../../../src/lib/linux/process-stat.ts';
 import { claimLab } from './claim.ts';
+import { HostRuntime } from './host-runtime.ts';
 import { endOnSignal } from './interruption.ts';
 import { SKEIN } from './program.ts';
 import { testRuntimes } from './runtimes.ts';
@@ -92,6 +93,11 @@ export class TestCluster extends LabCluster {
   /** Opens a cluster (default: the main one) of a running lab, which the caller takes down. */
   static override async open(name: string, cluster?: string): Promise<TestCluster> {
     return new TestCluster(name, (await loadLab(name)).plan, cluster);
+  }
+
+  /** Returns the access to a host's containers and images that works without Skein. */
+  runtimeOn(host: string): HostRuntime {
+    return new HostRuntime(this, host);
   }
 
   /** Waits until the Skein process of a host has ended. */

@@ -134,8 +134,7 @@ async function startRequests(cluster: TestCluster, k: Kubectl): Promise<() => Pr
   ];
   await waitFor('the Service', () => k.run(`exec client -- wget -q -O- ${urls.join(' ')}`));
   const id = await field('pod/client', '.status.containerStatuses[0].containerID');
-  const inspect = ['docker', 'inspect', '-f', '{{.State.Pid}}', id.replace('docker://', '')];
-  const enter = ['nsenter', '--net', '--target', (await cluster.onHost('node2', inspect)).trim()];
+  const enter = ['nsenter', '--net', '--target', await cluster.runtimeOn('node2').pid(id)];
   const program = [process.execPath, LOAD_PROGRAM, `${REQUESTS_PER_SECOND}`];
   await cluster.spawnOnHost('node2', [...enter, ...program, ...urls]);
   const url = `http://${await field('pod/client', '.status.podIP')}:9000`;
