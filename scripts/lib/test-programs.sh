@@ -40,6 +40,11 @@ install_debian_testing() {
   use_recent_kubectl
 }
 
+# For one node of the reference site, and for benchmarks. Debian 12's containerd is too old.
+install_newest_containerd() {
+  "$root/scripts/lib/unpack-debian.sh" /var/cache/skein-test/debian-testing docker || say "Debian testing's containerd is not available"
+}
+
 # Tests use commands of kubectl 1.32, and Debian 12 has 1.20: then Debian 13's goes first on the PATH.
 use_recent_kubectl() {
   local folder=/var/cache/skein-test/kubectl

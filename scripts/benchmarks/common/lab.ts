@@ -3,9 +3,11 @@
 import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { parse } from 'yaml';
+import type { RuntimeName } from '../../../agents/node/pods/ports.ts';
 import type { OciRuntimeChoice } from '../../../src/lab/host-runtime.ts';
 import { controlSocketOf, labDown, labLoadImage, labUp } from '../../../src/lab/index.ts';
 import { planOf, readState } from '../../../src/lab/state.ts';
+import { testRuntimes } from '../../../test/e2e/support/runtimes.ts';
 import { buildImages } from '../../lib/images.ts';
 import type { LoadTarget } from './http-load.ts';
 
@@ -29,10 +31,12 @@ export type BenchLabOptions = {
   readonly workers?: number;
   /** Enables faults of disks and clocks. Default false. */
   readonly faults?: boolean;
-  /** Loads the images of the tests into each host's Docker. Default true. */
+  /** Loads the images of the tests into each host's runtime. Default true. */
   readonly images?: boolean;
   /** The `skein` that the hosts run. Default: that of this checkout. */
   readonly program?: string;
+  /** Of all hosts. containerd is that of the tests. Default docker. */
+  readonly runtime?: RuntimeName;
   /** Default auto. */
   readonly ociRuntime?: OciRuntimeChoice;
 };
@@ -54,6 +58,7 @@ export async function startBenchLab(
     faults = false,
     images = true,
     program,
+    runtime = 'docker',
     ociRuntime,
   }: BenchLabOptions = {},
 ): Promise<BenchLab> {
@@ -65,6 +70,7 @@ export async function startBenchLab(
     workers,
     report,
     faults,
+    ...testRuntimes({ runtimes: { all: runtime } }),
     ociRuntime,
     ...(program && { program }),
     flags: ['--log-level=warn', ...flags],

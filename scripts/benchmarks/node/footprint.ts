@@ -2,12 +2,15 @@
 
 import { basename } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
+import type { RuntimeName } from '../../../agents/node/pods/ports.ts';
 import { processesIn } from '../../../src/lab/host-processes.ts';
+import { labDown } from '../../../src/lab/index.ts';
 import { hostOf } from '../../../src/lab/plan.ts';
 import { loadLab } from '../../../src/lab/state.ts';
 import { buildProgram } from '../common/built-program.ts';
 import { type BenchLab, startBenchLab } from '../common/lab.ts';
 import type { Row } from '../common/report.ts';
+import { endAtDisposalOrSignal } from '../common/signals.ts';
 import { type Pss, pssAmong } from './shared-memory.ts';
 
 const HOST = 'node1';
@@ -17,23 +20,49 @@ const QUICK_IDLE_MS = 15_000;
 /** They keep the host's namespaces, and enter them. A real machine has none of them. */
 const LAB_PROGRAMS = ['unshare', 'nsenter', 'sleep'];
 
-/** Builds dist/, and measures the only node of a cluster. */
+/** Builds dist/, and measures two clusters of one node side by side: on containerd and on Docker. */
 export async function benchFootprint(quick: boolean): Promise<Row[]> {
-  const lab = await startBenchLab('benchnode', 1, { program: await buildProgram() });
-  try {
-    await pause(quick ? QUICK_IDLE_MS : IDLE_MS);
-    const programs = await programsOf(lab);
-    const sizes = await pssAmong([...programs.keys()]);
-    const rows = [...Map.groupBy(sizes, ([pid]) => programs.get(pid))].map(([name, own]) => ({
-      what: `PSS of ${name}`,
-      measured: describe(own.map(([, size]) => size)),
-      goal: 'none',
-    }));
-    const measured = describe([...sizes.values()]);
-    return [{ what: 'PSS of an idle node with all programs', measured, goal: '220 MiB' }, ...rows];
-  } finally {
-    await lab.end();
-  }
+  const program = await buildProgram();
+  const cleanup = new AsyncDisposableStack();
+  await using _ = endAtDisposalOrSignal(() => cleanup.disposeAsync());
+  const start = (runtime: RuntimeName) => {
+    const name = `f-${runtime}`;
+    cleanup.defer(() => labDown(name, () => {}));
+    return startBenchLab(name, 1, { program, runtime });
+  };
+  const [docker, containerd] = [await start('docker'), await start('containerd')];
+  await pause(quick ? QUICK_IDLE_MS : IDLE_MS);
+  const [onDocker, onContainerd] = [await sizesOf(docker), await sizesOf(containerd)];
+  const [ours, peer] = [[...onContainerd.values()].flat(), [...onDocker.values()].flat()];
+  const anonymous = (sizes: readonly Pss[]) => `${sumOf(sizes, 'anonymousMib').toFixed(1)} MiB`;
+  const row = (what: string, sizes: readonly Pss[], goal = 'none'): Row => ({
+    what,
+    measured: describe(sizes),
+    goal,
+  });
+  return [
+    {
+      ...row('with containerd: PSS of an idle node with all programs', ours, '200 MiB'),
+      peer: `with Docker: ${describe(peer)}`,
+    },
+    {
+      what: 'with containerd: its anonymous memory',
+      measured: anonymous(ours),
+      peer: `with Docker: ${anonymous(peer)}`,
+      goal: '95 MiB',
+    },
+    ...[...onContainerd].map(([name, sizes]) => row(`with containerd: PSS of ${name}`, sizes)),
+    row('PSS of an idle node with Docker and all programs', peer),
+    ...[...onDocker].map(([name, sizes]) => row(`PSS of ${name}, with Docker`, sizes)),
+  ];
+}
+
+/** Returns the sizes of the host's processes, by the name of their program. */
+async function sizesOf(lab: BenchLab): Promise<Map<string, Pss[]>> {
+  const programs = await programsOf(lab);
+  const sizes = await pssAmong([...programs.keys()]);
+  const groups = Map.groupBy(sizes, ([pid]) => programs.get(pid) ?? '');
+  return new Map([...groups].map(([name, own]) => [name, own.map(([, size]) => size)]));
 }
 
 /** Returns the name of the program of each process on the host, by pid. */
@@ -49,8 +78,11 @@ async function programsOf(lab: BenchLab): Promise<Map<number, string>> {
   return programs;
 }
 
+function sumOf(sizes: readonly Pss[], key: keyof Pss): number {
+  return sizes.reduce((mib, size) => mib + size[key], 0);
+}
+
 function describe(sizes: readonly Pss[]): string {
-  const sum = (key: keyof Pss) => sizes.reduce((mib, size) => mib + size[key], 0);
-  const [anonymous, file] = [sum('anonymousMib'), sum('fileMib')];
+  const [anonymous, file] = [sumOf(sizes, 'anonymousMib'), sumOf(sizes, 'fileMib')];
   return `${(anonymous + file).toFixed(1)} MiB (${anonymous.toFixed(1)} anonymous, ${file.toFixed(1)} of files)`;
 }

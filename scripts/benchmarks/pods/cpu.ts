@@ -1,6 +1,7 @@
 /**
- * The CPU time of a pod's start and of an exec probe: this checkout with crun and with runc, beside
- * release 0.5.0 with runc. Three labs of one host take turns.
+ * The CPU time of a pod's start and of an exec probe, and how long the start takes: this checkout on
+ * containerd with crun and on Docker with crun and with runc, beside release 0.5.0 on Docker with
+ * runc. Four labs of one host take turns.
  */
 
 import { stat } from 'node:fs/promises';
@@ -37,14 +38,25 @@ const PROBED_SPEC = {
   })),
 };
 
-type SideName = 'release' | 'runc' | 'crun';
+/** The sides that are compared with the release, as their rows name them. */
+const OURS = {
+  cri: 'containerd and crun',
+  crun: 'Docker and crun',
+  runc: 'Docker and runc',
+} as const;
+
+type SideName = keyof typeof OURS | 'release';
+/** As a share of the release's figure. */
+type Goals = Partial<Record<SideName, number>>;
 type Side = {
   readonly name: SideName;
   readonly workload: Workload;
   readonly readCpu: () => Promise<HostCpu>;
 };
 /** The cost of one start or probe on each side. */
-type Round = ReadonlyMap<SideName, HostCpu>;
+type Round<Cost = HostCpu> = ReadonlyMap<SideName, Cost>;
+/** `waitMs` lasts from the API call until the pod is seen to be Ready. */
+type StartCost = HostCpu & { readonly waitMs: number };
 
 /** Throws if crun does not work on this machine. */
 export async function benchPodCpu(quick: boolean): Promise<Row[]> {
@@ -53,6 +65,7 @@ export async function benchPodCpu(quick: boolean): Promise<Row[]> {
   const cleanup = new AsyncDisposableStack();
   await using _ = endAtDisposalOrSignal(() => cleanup.disposeAsync());
   const sides = [
+    await startSide(cleanup, 'cri', { program, runtime: 'containerd', ociRuntime: 'crun' }),
     await startSide(cleanup, 'crun', { program, ociRuntime: 'crun' }),
     await startSide(cleanup, 'runc', { program, ociRuntime: 'runc' }),
     await startSide(cleanup, 'release', { program: release, ociRuntime: 'runc' }),
@@ -60,13 +73,17 @@ export async function benchPodCpu(quick: boolean): Promise<Row[]> {
   const count = quick ? 1 : 7;
   // The first pods pay for what is loaded and cached at first use.
   await costOfStarts(sides);
-  const starts: Round[] = [];
+  const starts: Round<StartCost>[] = [];
   while (starts.length < count) starts.push(await costOfStarts(sides));
   await startPods(sides, PROBED_SPEC);
   await costOfProbes(sides);
   const probes: Round[] = [];
   while (probes.length < count) probes.push(await costOfProbes(sides));
-  return [...rowsOf("a pod's start", 0.7, starts), ...rowsOf('an exec probe', 0.5, probes)];
+  return [
+    ...cpuRows("a pod's start", { cri: 0.5, crun: 0.7 }, starts),
+    ...rowsOf("time of a pod's start", { cri: 0.5 }, starts, ({ waitMs }) => waitMs),
+    ...cpuRows('an exec probe', { crun: 0.5 }, probes),
+  ];
 }
 
 async function startSide(
@@ -85,14 +102,16 @@ async function startSide(
   return { name, workload, readCpu: await meterHost(lab, HOST) };
 }
 
-async function costOfStarts(sides: readonly Side[]): Promise<Round> {
-  const ends = sides.map(async ({ name, readCpu }) => {
-    const before = await readCpu();
-    return async () => [name, each(before, await readCpu(), PODS_PER_ROUND)] as const;
+async function costOfStarts(sides: readonly Side[]): Promise<Round<StartCost>> {
+  const begun = await Promise.all(
+    sides.map(async (side) => ({ ...side, before: await side.readCpu() })),
+  );
+  const waits = await startPods(sides, SPEC);
+  const costs = begun.map(async ({ name, readCpu, before }) => {
+    const cpu = each(before, await readCpu(), PODS_PER_ROUND);
+    return [name, { ...cpu, waitMs: median(waits.get(name) ?? []) }] as const;
   });
-  const begun = await Promise.all(ends);
-  await startPods(sides, SPEC);
-  const round = new Map(await Promise.all(begun.map((end) => end())));
+  const round = new Map(await Promise.all(costs));
   await Promise.all(sides.map(({ workload }) => deletePods(workload)));
   return round;
 }
@@ -110,17 +129,21 @@ async function costOfProbes(sides: readonly Side[]): Promise<Round> {
   return new Map(await Promise.all(costs));
 }
 
-/** One pod at a time, each until it is Ready. The sides take turns. */
-async function startPods(sides: readonly Side[], spec: object): Promise<void> {
+/** One pod at a time, each until it is Ready. The sides take turns. Returns each wait, in ms. */
+async function startPods(sides: readonly Side[], spec: object): Promise<Round<number[]>> {
+  const waits = new Map<SideName, number[]>(sides.map(({ name }) => [name, []]));
   for (let index = 0; index < PODS_PER_ROUND; index++) {
     const name = `pod-${index}`;
-    for (const { workload } of index % 2 === 0 ? sides : sides.toReversed()) {
+    for (const { name: side, workload } of index % 2 === 0 ? sides : sides.toReversed()) {
       const { client, watch } = workload;
+      const askedMs = performance.now();
       await client.json(HOST, PODS, { method: 'POST', body: { metadata: { name }, spec } });
       if (!(await watch.until(name, isReady, DEADLINE_MS))) throw new Error(`${name} is not Ready`);
+      waits.get(side)?.push(performance.now() - askedMs);
     }
   }
   await pause(SETTLE_MS);
+  return waits;
 }
 
 async function deletePods({ client, watch }: Workload): Promise<void> {
@@ -132,28 +155,51 @@ async function deletePods({ client, watch }: Workload): Promise<void> {
 
 function each(before: HostCpu, after: HostCpu, count: number): HostCpu {
   const of = (part: keyof HostCpu) => (after[part] - before[part]) / count;
-  return { all: of('all'), skein: of('skein'), docker: of('docker') };
+  return { all: of('all'), skein: of('skein'), runtime: of('runtime') };
 }
 
-function rowsOf(what: string, goal: number, rounds: readonly Round[]): Row[] {
-  const costsOf = (side: SideName) => rounds.flatMap((round) => round.get(side) ?? []);
-  const ms = (side: SideName, part: (cost: HostCpu) => number) =>
-    `${median(costsOf(side).map(part)).toFixed(1)} ms`;
-  const total = (side: SideName) => ms(side, ({ all }) => all);
-  const parts = (side: SideName) =>
-    `Skein ${ms(side, ({ skein }) => skein)}, Docker ${ms(side, ({ docker }) => docker)}, ` +
-    `in pods ${ms(side, ({ all, skein, docker }) => all - skein - docker)}`;
-  return (['crun', 'runc'] as const).map((side) => {
-    const ratios = costsOf(side).map(
-      ({ all }, at) => all / (costsOf('release')[at]?.all ?? Number.NaN),
-    );
+function cpuRows(what: string, goals: Goals, rounds: readonly Round[]): Row[] {
+  const parts = (side: SideName) => {
+    const ms = (part: (cost: HostCpu) => number) => medianMs(figuresOf(rounds, side, part));
+    const inPods = ms(({ all, skein, runtime }) => all - skein - runtime);
+    return `Skein ${ms(({ skein }) => skein)}, runtime ${ms(({ runtime }) => runtime)}, in pods ${inPods}`;
+  };
+  const profiles = [
+    parts('cri'),
+    parts('crun'),
+    `${parts('runc')}; ${RELEASE}: ${parts('release')}`,
+  ];
+  const rows = rowsOf(`CPU of ${what}`, goals, rounds, ({ all }) => all);
+  return rows.map((row, at) => ({ ...row, profile: profiles[at] ?? '' }));
+}
+
+/** Returns a row for each of `OURS`. The ratios compare figures of the same round. */
+function rowsOf<Cost>(
+  what: string,
+  goals: Goals,
+  rounds: readonly Round<Cost>[],
+  figure: (cost: Cost) => number,
+): Row[] {
+  const release = figuresOf(rounds, 'release', figure);
+  return (Object.keys(OURS) as (keyof typeof OURS)[]).map((side) => {
+    const ours = figuresOf(rounds, side, figure);
+    const ratios = ours.map((ms, at) => ms / (release[at] ?? Number.NaN));
     const range = `${Math.min(...ratios).toFixed(2)} to ${Math.max(...ratios).toFixed(2)}`;
     return {
-      what: `CPU of ${what}, with ${side}`,
-      measured: `${total(side)}, ${median(ratios).toFixed(2)} of ${RELEASE} (${range})`,
-      peer: `${RELEASE} with runc: ${total('release')}`,
-      goal: side === 'crun' ? `${goal} of ${RELEASE}` : 'none',
-      profile: `${parts(side)}${side === 'runc' ? `; ${RELEASE}: ${parts('release')}` : ''}`,
+      what: `${what}, with ${OURS[side]}`,
+      measured: `${medianMs(ours)}, ${median(ratios).toFixed(2)} of ${RELEASE} (${range})`,
+      peer: `${RELEASE} with Docker and runc: ${medianMs(release)}`,
+      goal: goals[side] === undefined ? 'none' : `${goals[side]} of ${RELEASE}`,
     };
   });
 }
+
+function figuresOf<Cost>(
+  rounds: readonly Round<Cost>[],
+  side: SideName,
+  figure: (cost: Cost) => number,
+): number[] {
+  return rounds.flatMap((round) => round.get(side) ?? []).map(figure);
+}
+
+const medianMs = (figures: readonly number[]): string => `${median(figures).toFixed(1)} ms`;

@@ -4,15 +4,16 @@ import { existsSync } from 'node:fs';
 import { mkdir, readFile, writeFile } from 'node:fs/promises';
 import { cgroupOf } from '../../../src/lab/host.ts';
 import { processesIn } from '../../../src/lab/host-processes.ts';
+import { daemonOf } from '../../../src/lab/host-runtime.ts';
 import { hostOf } from '../../../src/lab/plan.ts';
 import { loadLab } from '../../../src/lab/state.ts';
 import { readProcessStat } from '../../../src/lib/linux/process-stat.ts';
 
 /**
- * Milliseconds. `docker` is dockerd, containerd, the shims and the runtime. `skein` is Skein with
- * the programs that it runs, such as CNI plugins. The rest of `all` is spent in the pods' cgroups.
+ * Milliseconds. `runtime` is dockerd, containerd, the shims and runc or crun. `skein` is Skein. The
+ * CNI plugins count for the program that runs them: Skein on Docker, else containerd. The rest of `all` is spent in the pods' cgroups.
  */
-export type HostCpu = { readonly all: number; readonly skein: number; readonly docker: number };
+export type HostCpu = { readonly all: number; readonly skein: number; readonly runtime: number };
 
 const IS_V2 = existsSync('/sys/fs/cgroup/cgroup.controllers');
 const HIERARCHY = IS_V2 ? '/sys/fs/cgroup' : '/sys/fs/cgroup/cpuacct';
@@ -25,11 +26,11 @@ export async function meterHost(lab: string, name: string): Promise<() => Promis
   const { plan, state } = await loadLab(lab);
   const host = hostOf(plan, name);
   const root = `${HIERARCHY}${cgroupOf(plan, host)}`;
-  const dockerd = state.hosts[name]?.dockerd?.pid;
-  for (const part of ['skein', 'docker']) await mkdir(`${root}/${part}`, { recursive: true });
+  const daemon = state.hosts[name]?.[daemonOf(state, name)]?.pid;
+  for (const part of ['skein', 'runtime']) await mkdir(`${root}/${part}`, { recursive: true });
   for (const { pid } of await processesIn(host.netns)) {
     const parent = (await readProcessStat(pid))?.parent;
-    const part = pid === dockerd || parent === dockerd ? 'docker' : 'skein';
+    const part = pid === daemon || parent === daemon ? 'runtime' : 'skein';
     await writeFile(`${root}/${part}/cgroup.procs`, String(pid)).catch((error: unknown) => {
       if ((error as NodeJS.ErrnoException).code !== 'ESRCH') throw error;
     });
@@ -37,7 +38,7 @@ export async function meterHost(lab: string, name: string): Promise<() => Promis
   return async () => ({
     all: await usedMs(root),
     skein: await usedMs(`${root}/skein`),
-    docker: await usedMs(`${root}/docker`),
+    runtime: await usedMs(`${root}/runtime`),
   });
 }
 
