@@ -1,6 +1,6 @@
 /**
  * The root file system of a host: the folder `root` in the host's directory, with the kernel's file
- * systems and some directories of the machine mounted into it. Whatever Docker, Skein or a pod
+ * systems and some directories of the machine mounted into it. Whatever a runtime, Skein or a pod
  * writes elsewhere stays in that folder, and is deleted with the lab. Pure.
  */
 
@@ -11,7 +11,7 @@ import { type MachineFiles, MERGED } from './machine-files.ts';
 import type { HostPlan } from './plan.ts';
 
 /** Each of these is a separate mount point, so that a user can remount one without the other. */
-const DATA_DIRECTORIES = ['/var/lib/docker', DEFAULT_DATA_DIR];
+const DATA_DIRECTORIES = ['/var/lib/containerd', '/var/lib/docker', DEFAULT_DATA_DIR];
 const DIRECTORIES = [
   ...[...MERGED, ...DATA_DIRECTORIES, HOST_HOME, '/dev', '/proc', '/run', '/sys'],
   ...['/etc/cni', '/etc/docker', '/etc/skein', '/etc/ssl', '/etc/pki'],

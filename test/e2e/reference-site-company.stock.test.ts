@@ -36,13 +36,13 @@ await testAtSite(
   'e2e-company',
   {
     'nothing outside is in reach but through the proxy, with its password': isConfined,
-    'each node pulls an image, whether or not its Docker knows of the proxy': pullsImage,
+    'each node pulls an image, whether or not its runtime knows of the proxy': pullsImage,
     'it follows git': followsGit,
     "a user logs in, and sees the company's certificate": logsIn,
     'it backs up, and restores': backsUp,
     'it gets a certificate by DNS-01': getsCertificate,
     'an alert reaches the office': alerts,
-    '`skein doctor` reaches every server, and names a Docker without the proxy': doctorTries,
+    '`skein doctor` reaches every server, and names a runtime without the proxy': doctorTries,
     'it keeps its hub and its witness although the proxy closes idle connections': keepsLinks,
     'without the proxy the shop sells, and the proxy is named once': losesProxy,
     'all recovers when the proxy returns': recovers,
@@ -91,7 +91,7 @@ async function doctorTries(t: Test, { site }: Scene): Promise<void> {
   for (const server of ['login', 'git', 's3', 'acme', 'hub', 'witness'])
     t.match(findings, new RegExp(`ok .*${server}.${DOMAIN}.* through the proxy`), server);
   t.notMatch(findings, /^outbound +(warning|error)/m);
-  t.match(await outboundOfDoctor(site, REPLICAS[1]), /Docker/);
+  t.match(await outboundOfDoctor(site, REPLICAS[1]), /containerd/);
 }
 
 /** Runs the image on a node, and returns what it prints. */

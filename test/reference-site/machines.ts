@@ -4,6 +4,8 @@ export const REPLICAS = ['node1', 'node2'] as const;
 export const HUB = 'node3';
 /** Untrusted, and behind NAT. */
 export const WORKER = 'node4';
+/** The other nodes run Docker. As a replica it has the most to do: it leads, and holds volumes. */
+export const ON_CONTAINERD = REPLICAS[1];
 export const WITNESS = 'witness';
 
 /** The site's Nodes. */

@@ -20,8 +20,7 @@ export async function openWatches(site: Site, replica: string): Promise<Look> {
     site.kubectl('get', ...what, `-o=jsonpath={.${path}}`);
   const shelves = ['-n', 'shelves', 'pods', `--field-selector=spec.nodeName=${replica}`];
   const container = await read('items[0].status.containerStatuses[0].containerID', ...shelves);
-  const inspect = ['docker', 'inspect', '--format={{.State.Pid}}', container.replace(/.*\//, '')];
-  const pid = (await cluster.onHost(replica, inspect)).trim();
+  const pid = await cluster.runtimeOn(replica).pid(container);
   const address = await read('spec.clusterIP', '-n', 'default', 'service/kubernetes');
   const url = `https://${address}${DEPLOYMENTS}?watch=1`;
   const watcher = [process.execPath, WATCHER, cluster.kubeconfig, url, String(WATCHES)];

@@ -5,15 +5,18 @@ import { fileURLToPath } from 'node:url';
 import { faultsIn } from '../../src/cli/status-verdict.ts';
 import { isAlive } from '../../src/faults/signals.ts';
 import { releaseDataDisk } from '../../src/lab/data-disk.ts';
+import type { WantedDaemons } from '../../src/lab/host-runtime.ts';
 import { labUp, type Report, readState } from '../../src/lab/index.ts';
 import type { LabPlan } from '../../src/lab/plan.ts';
 import { onLab } from '../../src/lab/session.ts';
 import { loadLab } from '../../src/lab/state.ts';
+import { exists } from '../../src/lib/missing-files.ts';
 import { loopDevices, loopDevicesOf } from '../e2e/replicated-volumes/processes.ts';
 import { type Output, TestCluster, waitFor } from '../e2e/support/cluster.ts';
 import { SKEIN } from '../e2e/support/program.ts';
+import { testRuntimes } from '../e2e/support/runtimes.ts';
 import { buildShopImages } from './images.ts';
-import { HUB, MACHINES, NODES, REPLICAS, SITE_NAME, TOPOLOGY } from './machines.ts';
+import { HUB, MACHINES, NODES, ON_CONTAINERD, REPLICAS, SITE_NAME, TOPOLOGY } from './machines.ts';
 import { Shop } from './observer/books.ts';
 import { ensureOffice } from './office.ts';
 
@@ -70,10 +73,19 @@ export class Site {
   /** Starts the lab `name`, or completes it. Resolves when the shop answers. */
   static async up(name: string, report: Report, options: SiteOptions = {}): Promise<Site> {
     const { faults = false, keepsPrograms = false } = options;
-    const isKept = keepsPrograms && (await readState(name)) !== undefined;
-    const program = isKept ? undefined : (options.program ?? SKEIN);
+    const isNew = (await readState(name)) === undefined;
+    const program = keepsPrograms && !isNew ? undefined : (options.program ?? SKEIN);
     report('starting two replicas, a witness, a worker behind NAT and a hub');
-    await labUp({ ...TOPOLOGY, name, program, faults, report: (line) => report(`  ${line}`) });
+    // Another program is an earlier release, which has only Docker.
+    const runtimes = isNew && program === SKEIN ? await mixedRuntimes() : {};
+    await labUp({
+      ...TOPOLOGY,
+      ...runtimes,
+      name,
+      program,
+      faults,
+      report: (line) => report(`  ${line}`),
+    });
     const { plan } = await loadLab(name);
     const site = new Site(await TestCluster.open(name), await TestCluster.open(name, 'hub'), plan);
     const office = await onLab(name, () => ensureOffice(plan));
@@ -196,4 +208,11 @@ export class Site {
     await this.skein(HUB, 'image', 'load', archive);
     await rm(archive);
   }
+}
+
+/** Where the tests' containerd could not be unpacked, the lab tries the machine's. */
+async function mixedRuntimes(): Promise<WantedDaemons> {
+  const runtimes = { [ON_CONTAINERD]: 'containerd' } as const;
+  const { containerds } = testRuntimes({ runtimes });
+  return (await exists(containerds?.['all'] ?? '')) ? { runtimes, containerds } : { runtimes };
 }

@@ -66,11 +66,11 @@ export async function moveIntoCompany(t: Test, site: Site, office: { readonly al
   for (const machine of machines.toReversed()) await cluster.stopHost(machine);
   const api = await issueForServer(ca, { commonName: API_NAME, names: [API_NAME] }, {});
   for (const node of NODES) await configureNode(site, node, { proxy: squid.url, ca, api });
-  // The other nodes' Docker knows of no proxy, so that both setups are tried.
+  // The other nodes' runtimes know of no proxy, so that both setups are tried.
   await giveDockerProxy(site, REPLICAS[0], squid.url);
   await configureOutside(site, internet);
   await applyRules(plan.switchNetns, firewallOf(plan, localAddress));
-  // A restart of the whole machine also makes Docker read its settings and the trust store.
+  // A restart of the whole machine also makes the runtime read its settings and the trust store.
   for (const node of NODES) await cluster.kill(node, true);
   const witnessFlags = Object.entries({ 'https-port': 443, ...TLS_FILES });
   await cluster.startHost(

@@ -9,11 +9,11 @@ export type Usage = Readonly<Record<string, number>>;
  * table `skein-api` has a fixed size, and comes and goes with the fitness of the node's API.
  */
 export const COUNT_SCRIPT = `
-echo "mounts: $(cut -d ' ' -f 5 /proc/self/mountinfo | grep -v ^/run/netns | grep -cE '^/(run|var/lib/(skein|docker|kubelet))/')"
+echo "mounts: $(cut -d ' ' -f 5 /proc/self/mountinfo | grep -v ^/run/netns | grep -cE '^/(run|var/lib/(skein|docker|containerd|kubelet))/')"
 echo "firewall rules: $(nft --handle list ruleset | sed '/^table inet skein-api /,/^}/d' | grep -c '# handle')"
 echo "interfaces: $(ip -o link | wc -l)"
 echo "pod addresses: $(find /var/lib/skein/network/ipam -type f -name '[0-9]*' | wc -l)"
-echo "disk use, MiB: $(du -xsmc /var/lib/skein /var/lib/docker /var/lib/kubelet | tail -n 1 | cut -f 1)"
+echo "disk use, MiB: $(du -xsmc /var/lib/skein /var/lib/docker /var/lib/containerd /var/lib/kubelet | tail -n 1 | cut -f 1)"
 `;
 
 export const MEMORY = 'memory of the process after collection, MiB';
@@ -22,7 +22,7 @@ export const MEMORY = 'memory of the process after collection, MiB';
 const GROWTH_MAX: Usage = {
   // Code that is loaded on first use, and ten minutes of history for watches.
   [MEMORY]: 60,
-  // Connections that are kept alive to Docker and to clients.
+  // Connections that are kept alive to the runtime and to clients.
   'open files of the process': 32,
   // The Raft log grows to its next snapshot, in segments of 16 MiB.
   'disk use, MiB': 200,
