@@ -41,6 +41,14 @@ t.test('lab: SKEIN_LAB_DIR is the directory of all labs', async (t) => {
   process.env['SKEIN_LAB_DIR'] = root;
 });
 
+t.test('lab: an earlier state file keeps its OCI runtimes', async (t) => {
+  const root = ownRoot(t);
+  const made = await createState('one', { nodes: 1, flags: [] });
+  const runtimes = { node1: { name: 'crun', path: '/usr/bin/crun' } };
+  await writeFile(`${root}/one/lab.json`, JSON.stringify({ ...made, runtime: 'auto', runtimes }));
+  t.strictSame(await readState('one'), { ...made, ociRuntime: 'auto', ociRuntimes: runtimes });
+});
+
 t.test('lab: the state is read as it was written, and only by its owner', async (t) => {
   const root = ownRoot(t);
   const made = await createState('one', { nodes: 3, flags: ['--log-level=debug'] });

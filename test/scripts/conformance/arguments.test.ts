@@ -12,7 +12,14 @@ t.test('conformance: the flags after -- belong to the suite', async (t) => {
     choice: { only: 'further', focus: ['a'], skip: [] },
     parallel: 8,
     lab: 'conformance',
+    daemons: { runtimes: { all: 'docker' } },
     suiteFlags: ['--help', '-v=4'],
+  });
+});
+
+t.test('conformance: the lab can run a containerd of the user', async (t) => {
+  t.has(parseRequest([...VALID, '--runtime=containerd', '--containerd=/k/containerd']), {
+    daemons: { runtimes: { all: 'containerd' }, containerds: { all: '/k/containerd' } },
   });
 });
 
@@ -24,6 +31,7 @@ t.test('conformance: an invalid argument is refused by name', async (t) => {
     [[...VALID, '--only', 'all'], /^--only: must be conformance or further, got "all"/],
     [[...VALID, '--parallel', '0'], /^--parallel: must be from 1 to 64/],
     [[...VALID, '--parallel', '1.5'], /^--parallel/],
+    [[...VALID, '--runtime', 'crun'], /^--runtime: must be docker or containerd/],
     [[...VALID, '--fokus', 'a'], /--fokus/],
   ];
   for (const [args, message] of cases) t.throws(() => parseRequest(args), message, args.join(' '));
