@@ -112,13 +112,13 @@ export const FOLDERS: Readonly<Record<string, readonly string[]>> = {
     ...SERVICES,
     ...labs('encryption', 'nat', 'nat-sites', 'docker-rules', 'mesh', 'soak'),
   ],
-  'agents/node/pods/': [...PODS, ...VOLUMES, ...labs('kubectl', 'failover', 'upgrade', 'runtimes', 'mixed-runtimes')],
+  'agents/node/pods/': [
+    ...PODS,
+    ...VOLUMES,
+    ...labs('kubectl', 'failover', 'upgrade', 'runtimes', 'mixed-runtimes'),
+  ],
   'agents/node/pods/containers/log-links.ts': labs('log-shipping', 'soak', 'charts'),
   'agents/node/pods/images/': [...PODS, ...labs('image-stores', 'mesh', 'mixed-runtimes')],
-  'agents/node/pods/runtime/': [
-    ...PODS,
-    ...labs('kubectl', 'runtimes', 'mixed-runtimes', 'image-stores'),
-  ],
   'agents/node/pods/volumes/': [...VOLUMES, ...labs('soak')],
   'agents/node/policy/': labs('network', 'dual-stack', 'ipv6-only'),
   'agents/node/proxy/': [...SERVICES, ...labs('docker-rules', 'mesh')],

@@ -35,7 +35,7 @@ export const REBOOT_STOPS = ['vote', 'copies'] as const;
 
 /**
  * Returns what a NodeChaos fault stops on its nodes. A clock shift stops nothing, because Raft does
- * not use the wall clock. Nor does a fault of Docker, because volumes do not use Docker.
+ * not use the wall clock. Nor does a fault of the container runtime, which volumes do not use.
  */
 export function impactOf({ action, process }: Fault): Pick<Hold, 'stops' | 'isIrrevocable'> {
   if (process === 'docker' || action === 'drain' || action === 'clock-shift') return { stops: [] };

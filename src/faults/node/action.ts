@@ -16,6 +16,7 @@ export type LocalNode = {
   /** The process's command line, which `skein join` hides from /proc. Default: read from /proc. */
   readonly words?: readonly string[];
   readonly dataDirectory: string;
+  readonly runtime: { readonly name: 'docker' | 'containerd'; readonly socketPath: string };
 };
 
 export type Preparation = { readonly node: LocalNode; readonly lease: FaultLease };

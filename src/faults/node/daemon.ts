@@ -1,4 +1,4 @@
-/** Skein or dockerd as a running process, with all that is needed to start it again. */
+/** Skein or the runtime as a running process, with all that is needed to start it again. */
 
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -7,6 +7,7 @@ import { open, readlink, rm, stat, writeFile } from 'node:fs/promises';
 import { setTimeout as delay } from 'node:timers/promises';
 import { SkeinError } from '../../lib/errors.ts';
 import { runCommand } from '../../lib/linux/command.ts';
+import { hasSocket } from '../../lib/linux/socket-owner.ts';
 import { entriesOf, readText } from '../lease-files.ts';
 import { identify, isAlive, type ProcessId } from '../signals.ts';
 import type { FaultLease } from '../types.ts';
@@ -89,14 +90,41 @@ export async function describeDaemon({
   return { id, units: [...triggers.filter((name) => name.endsWith('.socket')), unit] };
 }
 
-/** Returns the pid of the node's dockerd. Rejects with prerequisite-missing unless there is just one. */
-export async function findDockerd(): Promise<number> {
-  const [pid, ...others] = await ownProcesses(
-    (one) => readText(`/proc/${one}/comm`) === 'dockerd\n',
+/**
+ * Returns the pid of the node's dockerd or containerd. Rejects with prerequisite-missing unless
+ * there is just one.
+ */
+export async function findRuntime({ name, socketPath }: LocalNode['runtime']): Promise<number> {
+  const program = name === 'docker' ? 'dockerd' : 'containerd';
+  const pids: number[] = [];
+  for (const pid of await ownProcesses((one) => readText(`/proc/${one}/comm`) === `${program}\n`)) {
+    // A Docker on the same machine may run a containerd of its own.
+    if (name === 'docker' || (await hasSocket(`/proc/${pid}`, socketPath).catch(() => false)))
+      pids.push(pid);
+  }
+  if (pids[0] !== undefined && pids.length === 1) return pids[0];
+  const found = pids.length === 0 ? 'none runs' : `${pids.length} run`;
+  throw new SkeinError(
+    'prerequisite-missing',
+    `this needs one ${program}, but ${found} on the node`,
   );
-  if (pid !== undefined && others.length === 0) return pid;
-  const found = pid === undefined ? 'none runs' : `${others.length + 1} run`;
-  throw new SkeinError('prerequisite-missing', `this needs one dockerd, but ${found} on the node`);
+}
+
+/**
+ * Rejects with prerequisite-missing if systemd would stop a running service along with `units`, as
+ * it stops a docker.service that requires containerd. Nothing would start that service again.
+ */
+export async function requireNoDependents(units: readonly string[]): Promise<void> {
+  for (const unit of units) {
+    const lists = await Promise.all(
+      ['RequiredBy', 'BoundBy'].map((name) => propertyOf(unit, name)),
+    );
+    for (const other of lists.join(' ').match(/\S+\.service/g) ?? []) {
+      if (units.includes(other) || (await propertyOf(other, 'ActiveState')) !== 'active') continue;
+      const text = `${other} would stop with ${unit}; stop it first, or use the action pause`;
+      throw new SkeinError('prerequisite-missing', text);
+    }
+  }
 }
 
 /** Starts the daemon again, unless it or a successor runs. */

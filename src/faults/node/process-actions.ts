@@ -1,4 +1,4 @@
-/** Kills, pauses and restarts Skein or Docker, with or without systemd. */
+/** Kills, pauses and restarts Skein or the container runtime, with or without systemd. */
 
 import { existsSync } from 'node:fs';
 import { writeFile } from 'node:fs/promises';
@@ -16,18 +16,20 @@ import {
   type Daemon,
   describeDaemon,
   describeSkein,
-  findDockerd,
+  findRuntime,
+  requireNoDependents,
   reviveDaemon,
   systemctl,
 } from './daemon.ts';
 
+/** `docker` is the node's runtime, whichever it is: earlier releases know no other word for it. */
 export type ProcessRequest = { readonly process: 'skein' | 'docker' };
 
 /** A daemon that takes longer to stop is killed, as systemd does with Skein. */
 const STOP_DEADLINE_MS = 40_000;
 
 export const kill: Action<ProcessRequest, Daemon> = {
-  prepare: daemonOf,
+  prepare: daemonToStop,
   async strike(daemon) {
     await requireRunning(signalProcess(daemon.id, 'SIGKILL'));
     // Stop the unit before `RestartSec` has passed, so that systemd does not restart it. Stopping
@@ -60,7 +62,7 @@ export const pause: Action<ProcessRequest, Daemon> = {
 export const restart: Action<ProcessRequest, Daemon & { readonly marker: string }> = {
   async prepare(request, preparation) {
     const marker = `${preparation.lease.directory}/stopping`;
-    return { ...(await daemonOf(request, preparation)), marker };
+    return { ...(await daemonToStop(request, preparation)), marker };
   },
   async strike(daemon) {
     await writeFile(daemon.marker, '');
@@ -78,7 +80,14 @@ export const restart: Action<ProcessRequest, Daemon & { readonly marker: string 
 
 async function daemonOf(request: ProcessRequest, preparation: Preparation): Promise<Daemon> {
   if (request.process === 'skein') return describeSkein(preparation);
-  return describeDaemon({ pid: await findDockerd() });
+  return describeDaemon({ pid: await findRuntime(preparation.node.runtime) });
+}
+
+async function daemonToStop(request: ProcessRequest, preparation: Preparation): Promise<Daemon> {
+  const daemon = await daemonOf(request, preparation);
+  const isContainerd = request.process === 'docker' && preparation.node.runtime.name !== 'docker';
+  if (isContainerd && 'units' in daemon) await requireNoDependents(daemon.units);
+  return daemon;
 }
 
 async function requireRunning(isSignalled: Promise<boolean>): Promise<void> {

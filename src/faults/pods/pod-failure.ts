@@ -1,6 +1,6 @@
 /**
- * The changes that make a pod fail and let it come back without Skein or Docker: its containers are
- * frozen, and its network namespace refuses connections as if nothing listened.
+ * The changes that make a pod fail and let it come back without Skein or the runtime: its containers
+ * are frozen, and its network namespace refuses connections as if nothing listened.
  */
 
 import { readFile } from 'node:fs/promises';

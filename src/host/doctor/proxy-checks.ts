@@ -5,12 +5,12 @@ import type { RuntimeName } from '../../../agents/node/pods/ports.ts';
 import { describeDocker } from '../../../agents/node/pods/runtime/daemon-queries.ts';
 import type { RuntimeChoice } from '../../../agents/node/pods/runtime/open-runtime.ts';
 import type { ProxyReport } from '../../control/outbound.ts';
+import { findListener } from '../../lib/linux/socket-owner.ts';
 import { entriesOf } from '../../lib/outbound/no-proxy.ts';
 import { parseProxy, proxyName } from '../../lib/outbound/proxy-settings.ts';
 import type { ProxyConfig } from '../../settings/proxy-settings.ts';
 import { RUNTIME_TITLES } from '../../settings/runtime-settings.ts';
 import { flagOf } from '../../settings/settings.ts';
-import { findListener } from '../socket-owner.ts';
 import { type Finding, warning } from './finding.ts';
 
 /** Named as the fields of Docker's `/info`. */

@@ -7,10 +7,10 @@ import type { RuntimeChoice } from '../../../agents/node/pods/runtime/open-runti
 import { pingRuntime } from '../../../agents/node/pods/runtime/trial.ts';
 import { messageOf } from '../../lib/errors.ts';
 import { runCommand } from '../../lib/linux/command.ts';
+import { hasSocket } from '../../lib/linux/socket-owner.ts';
 import { ifMissing } from '../../lib/missing-files.ts';
 import { http } from '../../lib/node-http.ts';
 import { hasSystemd } from '../node-process.ts';
-import { hasSocket } from '../socket-owner.ts';
 import { showUnits, type UnitProperties } from '../systemd-units.ts';
 import { configurationPathOf, type RuntimeDaemon, unitOf } from './decide-restart.ts';
 

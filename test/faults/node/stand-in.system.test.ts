@@ -76,7 +76,14 @@ async function start(t: Test) {
     startNodeFault(
       { action, process: 'skein' },
       { inquiry, outlastsSilence: false, isMomentary: false, ...watch },
-      { lease, node: { pid: first.pid, dataDirectory: directory } },
+      {
+        lease,
+        node: {
+          pid: first.pid,
+          dataDirectory: directory,
+          runtime: { name: 'docker', socketPath: '/nonexistent' },
+        },
+      },
     );
   return { api, lease, first, directory, lines, started, inject };
 }

@@ -1,4 +1,4 @@
-/** NodeChaos: faults of whole nodes, and of Skein and Docker on them. */
+/** NodeChaos: faults of whole nodes, and of Skein and the container runtime on them. */
 
 import { isRecord } from '../../../lib/is-record.ts';
 import { jsonOrUndefined } from '../../../lib/json-or-undefined.ts';
@@ -48,8 +48,8 @@ export function durationMsOf({ duration }: NodeChaosSpec): number | undefined {
 }
 
 /**
- * True if the fault stops the node's pods from serving. Killing or restarting Docker always counts,
- * because the leader cannot tell whether Docker has `live-restore` enabled.
+ * True if the fault stops the node's pods from serving. Killing or restarting the runtime always
+ * counts, because the leader cannot tell whether a Docker has `live-restore` enabled.
  */
 export function takesPods({ action, process }: NodeChaosSpec): boolean {
   if (process === 'docker') return action !== 'pause';

@@ -20,6 +20,7 @@ export type HeldFaultComponents = {
   readonly injectorOf: (kind: FaultKind) => Promise<Injector>;
   readonly pods: () => RunningPods;
   readonly dataDirectory: string;
+  readonly runtime: InjectorContext['runtime'];
   readonly members: InjectorContext['members'];
   /** Called after changes were made or undone. */
   readonly onChanged: () => void;
@@ -52,12 +53,13 @@ export class HeldFault {
 
   /** Makes the fault match the Injection, the pods, and the deadline of the lease. */
   async inject(injection: Injection, lease: FaultLease): Promise<void> {
-    const { agent, injectorOf, pods, onChanged, dataDirectory, members } = this.#components;
+    const { agent, injectorOf, pods, onChanged, dataDirectory, runtime, members } =
+      this.#components;
     const { client, clock, log, nodeName } = agent;
     const { spec, metadata, status } = injection;
     const signal = this.#signal;
     const before = this.findings.targets ?? status?.targets ?? [];
-    // If the lookup fails because Docker does not answer, assume that the containers are unchanged.
+    // If the lookup fails because the runtime does not answer, assume the same containers.
     const targets = await this.#localTargets(spec.targets).catch((error: unknown) => {
       log.debug({ error: messageOf(error) }, 'the targets of a fault cannot be found');
     });
@@ -75,6 +77,7 @@ export class HeldFault {
         signal,
         exec,
         dataDirectory,
+        runtime,
         members,
         injection: { name: metadata.name, uid: metadata.uid ?? '' },
       };

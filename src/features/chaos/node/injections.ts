@@ -107,6 +107,7 @@ class Injections {
       runDirectory: this.#runDirectory,
       quota: this.#quota,
       dataDirectory: this.#ports.dataDirectory,
+      runtime: this.#ports.runtime,
       members: this.#ports.members,
       pods: () => this.#pods(),
       onChanged: () => this.#holdDown(),

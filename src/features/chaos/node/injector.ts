@@ -7,6 +7,7 @@ import type {
   RunningPod,
   RunningPods,
 } from '../../../../agents/node/common/running-pods.ts';
+import type { LocalNode } from '../../../faults/node/action.ts';
 import type { FaultLease } from '../../../faults/types.ts';
 import type { Counters, InjectionSpec, Target, TargetStatus } from '../kinds/injection.ts';
 
@@ -29,6 +30,7 @@ export type InjectorContext = Pick<NodeAgentContext, 'client' | 'clock' | 'log' 
   readonly signal: AbortSignal;
   readonly exec: RunningPods['exec'];
   readonly dataDirectory: string;
+  readonly runtime: LocalNode['runtime'];
   readonly members: Pick<Members, 'addresses' | 'peerPorts' | 'links' | 'answeringLinks'>;
 };
 

@@ -10,6 +10,7 @@ export type ChaosPorts = {
   readonly watchPods: WatchRunningPods;
   /** Skein's data directory. A NodeChaos slows or fills the disk that holds it. */
   readonly dataDirectory: string;
+  readonly runtime: InjectorContext['runtime'];
   readonly members: InjectorContext['members'];
   /**
    * Sets the complete list of sandboxes whose pods must be reported as not Ready and not be probed.

@@ -60,7 +60,7 @@ const failureFile = ({ lease }: InjectorContext) => `${lease.directory}/failure`
 const clockFile = ({ lease }: InjectorContext) => `${lease.directory}/booted-at`;
 
 async function start(context: InjectorContext): Promise<void> {
-  const { spec, lease, injection, dataDirectory } = context;
+  const { spec, lease, injection, dataDirectory, runtime } = context;
   invariant(spec.nodeOrder !== undefined, 'the Injection of a NodeChaos has its order', injection);
   const { peers: _peers, outlastsSilence, ...access } = spec.nodeOrder;
   const { action, duration } = specOf(context);
@@ -70,7 +70,7 @@ async function start(context: InjectorContext): Promise<void> {
   await startNodeFault(
     faultOf(context, spec.nodeOrder, process.env[CONTROL_BLOCK_VARIABLE]),
     { inquiry: { ...access, ...injection }, outlastsSilence, isMomentary },
-    { lease, node: { pid: process.pid, words, dataDirectory } },
+    { lease, node: { pid: process.pid, words, dataDirectory, runtime } },
   );
   requireStandIn(context);
 }

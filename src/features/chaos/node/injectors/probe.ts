@@ -41,7 +41,7 @@ export const probeInjector: Injector = {
 };
 
 /**
- * Takes one sample. If this rejects, no sample is counted: Docker has failed, not the application.
+ * Takes one sample. If this rejects, no sample is counted: the runtime has failed, not the pod.
  */
 async function sample(
   { spec, targets: [target], exec }: InjectorContext,

@@ -37,6 +37,7 @@ export function injectorContext(parts: ContextParts): InjectorContext {
   const place = {
     injection: { name: 'test', uid: 'uid-of-injection' },
     dataDirectory: '/nonexistent',
+    runtime: { name: 'docker', socketPath: '/nonexistent' } as const,
     members: NO_MEMBERS,
   };
   const agent = { client, clock: systemClock, log: silentLogger, signal, exec };

@@ -51,6 +51,7 @@ export async function startAgent(
     readBarrier: async () => {},
     holdDown: () => {},
     dataDirectory: '/nonexistent',
+    runtime: { name: 'docker', socketPath: '/nonexistent' },
     members: NO_MEMBERS,
     watchPods: () => ({ find: async () => [], exec: () => Promise.reject(new Error('no pods')) }),
     ...ports,
