@@ -1,4 +1,4 @@
-/** A worker on containerd beside a replica on Docker, and the lab's faults on such a host. */
+/** A node on containerd beside one on Docker, and the lab's faults on such a host. */
 
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -21,8 +21,7 @@ exec httpd -f -p 8080 -h /tmp/www
 
 const cluster = await TestCluster.start(t, {
   name: 'mixed',
-  nodes: 1,
-  workers: 1,
+  nodes: 2,
   images: false,
   runtimes: { [CONTAINERD]: 'containerd' },
 });
@@ -56,7 +55,7 @@ await t.test('mixed: an image of either runtime runs on the other', async (t) =>
 await t.test("mixed: the host runs no Docker, and its pods are in the host's cgroup", async (t) => {
   const { hosts, ociRuntimes } = await labStatus(cluster.name);
   t.has(hosts[1], { runtime: 'containerd', containerd: true, dockerd: false });
-  t.equal(ociRuntimes?.[CONTAINERD]?.name, 'crun');
+  t.has(ociRuntimes?.[CONTAINERD], { name: 'crun', why: undefined });
   t.equal((await cluster.tryOnHost(CONTAINERD, ['pgrep', '-x', 'dockerd'])).code, 1);
   const pid = await cluster.runtimeOn(CONTAINERD).pid((await mainOn(CONTAINERD))?.containerID);
   const cgroups = await cluster.onHost(CONTAINERD, ['cat', `/proc/${pid}/cgroup`]);

@@ -8,6 +8,8 @@ import { hasCode, messageOf } from '../../../../../src/lib/errors.ts';
 import { SANDBOX_IMAGE } from '../../common/settings.ts';
 import type { SandboxConfig } from '../../ports.ts';
 import { ContainerdRuntime } from './containerd-runtime.ts';
+import { call } from './cri.ts';
+import { missingImageIn } from './images/configured-sandbox.ts';
 
 /** A node ignores these containers, since they lack its own label. */
 const LABEL = 'dev.skein.trial';
@@ -45,12 +47,24 @@ export async function tryPod(socketPath: string, signal: AbortSignal): Promise<s
   };
   try {
     const common = { attempt: 0, image, labels };
-    const sandboxId = removeLater(await runtime.runSandbox({ ...sandbox, ...common }, signal));
+    const run = () => runtime.runSandbox({ ...sandbox, ...common }, signal);
+    const sandboxId = removeLater(
+      await run().catch(async (error: unknown) => {
+        // From outside containerd's PID namespace, as in a lab, only this failure names the image.
+        if (missingImageIn(messageOf(error)) === undefined) throw error;
+        await runtime.ensureSandboxImage(image, signal);
+        return run();
+      }),
+    );
     const command = ['/bin/sleep', String(LIFETIME_SECONDS)];
     const request = { ...common, sandboxId, sandbox, name: 'trial', command };
     const id = removeLater(await runtime.create(request, signal));
     await runtime.start(id, signal);
-    const { exitCode, output } = await runtime.execSync(id, ['/bin/sleep', '0'], {}, signal);
+    // The port's `execSync` uses containerd's streaming server, on a loopback that a lab is outside of.
+    const { exitCode, stderr } = await call('running a command', signal, (options) =>
+      runtime.cri.runtime.execSync({ containerId: id, cmd: ['/bin/sleep', '0'] }, options),
+    );
+    const output = Buffer.from(stderr).toString();
     return exitCode === 0 ? undefined : `a command exits with ${exitCode}: ${output.trim()}`;
   } catch (error) {
     if (!hasCode(error, 'runtime-failed')) throw error;
