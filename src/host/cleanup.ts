@@ -7,7 +7,11 @@
 import { glob, readlink, rm, rmdir } from 'node:fs/promises';
 import { basename } from 'node:path';
 import { removeAnnouncements } from '../../agents/node/announcer/announcer-agent.ts';
-import { keptLogsLink, keptLogsName } from '../../agents/node/common/container-logs.ts';
+import {
+  formerLogsLink,
+  keptLogsLink,
+  keptLogsName,
+} from '../../agents/node/common/container-logs.ts';
 import { stopDaemons } from '../../agents/node/common/daemon.ts';
 import { openNftables } from '../../agents/node/common/nftables/libnftables.ts';
 import { removeResolver } from '../../agents/node/dns/dns-agent.ts';
@@ -141,10 +145,12 @@ export async function cleanUpHost(
 const deadline = (): AbortSignal => AbortSignal.timeout(CALL_DEADLINE_MS);
 
 async function removeKeptLogs(link: string): Promise<void> {
-  const directory = await readlink(link).catch(ifMissing(''));
-  if (basename(directory).startsWith(keptLogsName('')))
-    await rm(directory, { recursive: true, force: true });
-  await rm(link, { force: true });
+  for (const path of [formerLogsLink(link), link]) {
+    const directory = await readlink(path).catch(ifMissing(''));
+    if (basename(directory).startsWith(keptLogsName('')))
+      await rm(directory, { recursive: true, force: true });
+    await rm(path, { force: true });
+  }
 }
 
 /** With cgroup v1 the daemons stay in some cgroups of the service, so systemd leaves these behind. */

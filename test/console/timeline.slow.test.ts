@@ -9,7 +9,7 @@ import { FakeMember } from '../diagnostics/overview/support.ts';
 import { gameDayWith, statusOf, step } from '../features/chaos/cli/game-day/support.ts';
 import { ALL_CHAOS_KINDS, preinstalled } from '../features/chaos/cluster/definitions/install.ts';
 import { startNorth } from '../features/fleet/cluster/access/support.ts';
-import { podOf, type Written } from '../features/logs/docker-files.ts';
+import { podOf, type Written } from '../features/logs/log-files.ts';
 import { LogCluster } from '../features/logs/support.ts';
 import { accessibilityFaults, screenshot } from './support/browser.ts';
 import { startConsole, type TestConsole } from './support/console.ts';

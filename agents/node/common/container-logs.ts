@@ -22,7 +22,14 @@ export type LoggedRun = ContainerRun & {
   /** The current file. Rotated ones lie beside it. */
   readonly logPath: string;
   /** Absent while the container runs. */
-  readonly ended?: { readonly atMs: number; readonly exitCode: number };
+  readonly ended?: {
+    readonly atMs: number;
+    readonly exitCode: number;
+    /** When the log was last written. A slow runtime writes it long after the end. */
+    readonly loggedAtMs?: number;
+    /** See `ContainerInspection.mayLackLastLines`. */
+    readonly mayLackLastLines?: boolean;
+  };
 };
 
 export type LogKeeper = {
@@ -51,8 +58,11 @@ export type ContainerLogs = {
   ): Promise<LoggedRun[]>;
 };
 
-/** A symlink in the pod agent's directory. It leads to the kept logs, which lie on Docker's disk. */
+/** A symlink in the pod agent's directory. It leads to the kept logs, which lie beside the runtime's. */
 export const keptLogsLink = (podsDirectory: string): string => `${podsDirectory}/kept-logs`;
 
-/** The name of the link's target in Docker's data root. */
+/** Leads to the kept logs from before a change of the runtime, until they have been moved. */
+export const formerLogsLink = (link: string): string => `${link}.former`;
+
+/** The name of the folder that these links lead to. */
 export const keptLogsName = (nodeName: string): string => `skein-logs-${nodeName}`;

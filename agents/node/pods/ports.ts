@@ -203,6 +203,8 @@ export type ContainerInspection = {
   readonly finishedAtMs: number;
   /** What the CNI plugins answered, for a running sandbox that the runtime has connected itself. */
   readonly cniResult?: CniResult;
+  /** The runtime was so far behind at the exit that it may have dropped output. Default false. */
+  readonly mayLackLastLines?: boolean;
   /** For usage statistics; absent if the runtime stores nothing on disk. */
   readonly kept?: {
     /** The runtime's name for the container, and the requested image. */

@@ -4,7 +4,7 @@ import { spawn } from 'node:child_process';
 import t from 'tap';
 import { outputOf } from '../../../src/lab/cluster.ts';
 import { startServer } from '../../api/http/harness.ts';
-import type { Written } from './docker-files.ts';
+import type { Written } from './log-files.ts';
 import { LogCluster } from './support.ts';
 
 const MAIN = new URL('../../../src/cli/main.ts', import.meta.url).pathname;

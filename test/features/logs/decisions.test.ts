@@ -10,7 +10,7 @@ import { isSelected, recordOf } from '../../../src/features/logs/keep/run-record
 import type { Pattern } from '../../../src/features/logs/lines/grep.ts';
 import { type Line, mergeByTime } from '../../../src/features/logs/lines/merge.ts';
 import { SEARCH_KINDS } from '../../../src/features/logs/protocol/search.ts';
-import { entryOf, podOf } from './docker-files.ts';
+import { criEntryOf, entryOf, podOf } from './log-files.ts';
 
 const sum = (files: readonly { bytes: number }[]) => files.reduce((all, one) => all + one.bytes, 0);
 
@@ -111,40 +111,65 @@ function grep(lines: string, { text, ignoreCase }: Pattern, locale: string): str
   return status === 2 ? undefined : (`${stdout}`.match(/^\d+/gm) ?? []);
 }
 
-const entriesOf = (texts: readonly string[]) => texts.map((one) => entryOf([0, one])).join('');
+for (const [format, encode] of [
+  ['json-file', entryOf],
+  ['cri', criEntryOf],
+] as const) {
+  const entriesOf = (texts: readonly string[]) => texts.map((one) => encode([0, one])).join('');
 
-t.test('entry pattern: it discards entries, also without a plain word', async (t) => {
-  const entries = entriesOf(['E0101 took=1234', 'I0101 took=12 "E"', 'Größe <7>']);
-  const cases = { 'took=[0-9]{4}': '1', '^[EW]': '1', '[0-9]{4}$': '1', '[0-9]:': '', 'öß|x': '3' };
-  for (const [text, expected] of Object.entries(cases)) {
-    const pattern = { text, ignoreCase: false };
-    t.equal(
-      `${grep(entries, { ...pattern, text: `${entryPattern(pattern, logFormat())}` }, 'C')}`,
-      expected,
-      text,
+  t.test(`entry pattern, ${format}: it discards entries, also without a plain word`, async (t) => {
+    const entries = entriesOf(['E0101 took=1234', 'I0101 took=12 "E"', 'Größe <7>']);
+    const cases = {
+      'took=[0-9]{4}': '1',
+      '^[EW]': '1',
+      '[0-9]{4}$': '1',
+      '[0-9]:': '',
+      'öß|x': '3',
+    };
+    for (const [text, expected] of Object.entries(cases)) {
+      const pattern = { text, ignoreCase: false };
+      t.equal(
+        `${grep(entries, { ...pattern, text: `${entryPattern(pattern, logFormat(format))}` }, 'C')}`,
+        expected,
+        text,
+      );
+    }
+    for (const text of ['a{1', '*a', 'a)b', '^*'])
+      t.equal(entryPattern({ text, ignoreCase: false }, logFormat(format)), undefined, text);
+  });
+
+  t.test(`entry pattern, ${format}: it discards no entry that the real grep matches`, async () => {
+    const letters = [...'abBéÉ€"<\\.1] \tn\x1b'];
+    const texts = fc.sample(fc.string({ unit: fc.constantFrom(...letters), maxLength: 6 }), 3_000);
+    const signs = String.raw`a | ( ) (a|.) (.)\1 * + ? {0,1} {2} [^a] []a] [é<] [[:alpha:]] \. \\ \w \W \s \b \B \< ^ $ { [`;
+    const unit = fc.constantFrom(...letters, ...signs.split(' '));
+    const patterns = fc.record({
+      text: fc.string({ unit, maxLength: 5 }),
+      ignoreCase: fc.boolean(),
+    });
+    const [messages, entries] = [`${texts.join('\n')}\n`, entriesOf(texts)];
+    const losesNone = (pattern: Pattern) => {
+      const text = entryPattern(pattern, logFormat(format));
+      if (text === undefined) return true;
+      const passed = grep(entries, { ...pattern, text }, 'C');
+      const matches = grep(messages, pattern, 'C.UTF-8');
+      return !matches || (passed !== undefined && new Set(matches).isSubsetOf(new Set(passed)));
+    };
+    const known = [
+      '^.$',
+      '^..$',
+      'a\\b',
+      '^^a',
+      '(^a*){2}b',
+      'a$$',
+      '^(.)\\1$',
+      '^é+$',
+      '^É$',
+      '<"',
+    ];
+    const examples = known.flatMap((text) =>
+      [false, true].map((ignoreCase): [Pattern] => [{ text, ignoreCase }]),
     );
-  }
-  for (const text of ['a{1', '*a', 'a)b', '^*'])
-    t.equal(entryPattern({ text, ignoreCase: false }, logFormat()), undefined, text);
-});
-
-t.test('entry pattern: it discards no entry whose message the real grep matches', async () => {
-  const letters = [...'abBéÉ€"<\\.1] \tn\x1b'];
-  const texts = fc.sample(fc.string({ unit: fc.constantFrom(...letters), maxLength: 6 }), 3_000);
-  const signs = String.raw`a | ( ) (a|.) (.)\1 * + ? {0,1} {2} [^a] []a] [é<] [[:alpha:]] \. \\ \w \W \s \b \B \< ^ $ { [`;
-  const unit = fc.constantFrom(...letters, ...signs.split(' '));
-  const patterns = fc.record({ text: fc.string({ unit, maxLength: 5 }), ignoreCase: fc.boolean() });
-  const [messages, entries] = [`${texts.join('\n')}\n`, entriesOf(texts)];
-  const losesNone = (pattern: Pattern) => {
-    const text = entryPattern(pattern, logFormat());
-    if (text === undefined) return true;
-    const passed = grep(entries, { ...pattern, text }, 'C');
-    const matches = grep(messages, pattern, 'C.UTF-8');
-    return !matches || (passed !== undefined && new Set(matches).isSubsetOf(new Set(passed)));
-  };
-  const known = ['^.$', '^..$', 'a\\b', '^^a', '(^a*){2}b', 'a$$', '^(.)\\1$', '^é+$', '^É$', '<"'];
-  const examples = known.flatMap((text) =>
-    [false, true].map((ignoreCase): [Pattern] => [{ text, ignoreCase }]),
-  );
-  fc.assert(fc.property(patterns, losesNone), { numRuns: 150, examples });
-});
+    fc.assert(fc.property(patterns, losesNone), { numRuns: 150, examples });
+  });
+}

@@ -1,7 +1,7 @@
 /** Keeping, on real files and with the real gzip. */
 
 import { randomBytes } from 'node:crypto';
-import { readdir, readFile, stat, statfs } from 'node:fs/promises';
+import { mkdtemp, readdir, readFile, rm, stat, statfs } from 'node:fs/promises';
 import { gunzipSync } from 'node:zlib';
 import t, { type Test } from 'tap';
 import type { LoggedRun } from '../../../agents/node/common/container-logs.ts';
@@ -18,7 +18,7 @@ import { silentLogger as log } from '../../../src/lib/logger.ts';
 import { scratch } from '../../support/data-dir.ts';
 import { interruptionsOf } from '../../support/interruptions.ts';
 import { VirtualClock } from '../../support/virtual-clock.ts';
-import { entryOf, type RunSpec, removeRun, type Written, writeRun } from './docker-files.ts';
+import { entryOf, type RunSpec, removeRun, type Written, writeRun } from './log-files.ts';
 
 const KIB = 1024;
 const never = new AbortController().signal;
@@ -145,4 +145,25 @@ t.test('kept logs: they give way on their own disk, as far as needed', async (t)
   const { blocks, bsize } = await statfs(root);
   await keeperAt(link, { reserveBytes: blocks * bsize }).rest();
   t.same(await kept(), [], 'also without being asked');
+});
+
+t.test('kept logs: they follow a change of the runtime, also to another disk', async (t) => {
+  const { root, link, keep, rest, ran, kept } = await setUp(t);
+  const old = await ran({ pod: 'old', files: [[[nowMs - 2, 'one']], [[nowMs - 1, 'two']]] });
+  await ran({ pod: 'too-large', files: [noise(nowMs - 5, 1_100)] });
+  const before = await readRecord(folderOf(link, old));
+  const other = await mkdtemp('/dev/shm/skein-log-');
+  t.teardown(() => rm(other, { recursive: true }));
+  const run = await writeRun(other, { pod: 'new', runtime: 'containerd', files: [[[nowMs, '3']]] });
+  await keep(run);
+  t.equal((await stat(run.logPath)).nlink, 2, 'a hard link beside the logs');
+  await removeRun(run);
+  // A restart comes in between.
+  await keeperAt(link).rest();
+  await rest();
+  t.same(await kept(), ['new/0', 'old/0', 'old/1']);
+  t.same(await readRecord(folderOf(`${other}/skein-logs-a`, old)), before);
+  t.match(await stat(`${folderOf(link, old)}/1.log.gz`), { mode: 0o100600, mtimeMs: nowMs - 2 });
+  t.equal(await readDroppedMs(link, 'shop'), nowMs - 5);
+  t.same(await readdir(root), ['containers']);
 });

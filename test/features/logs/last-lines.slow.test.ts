@@ -6,7 +6,7 @@ import { lastLines } from '../../../src/features/logs/api/last-lines.ts';
 import type { SearchedCluster } from '../../../src/features/logs/api/search-cluster.ts';
 import { SEARCH_PROTOCOL } from '../../../src/features/logs/protocol/stream.ts';
 import { until } from '../../support/until.ts';
-import { podOf, type Written } from './docker-files.ts';
+import { podOf, type Written } from './log-files.ts';
 import { LogCluster } from './support.ts';
 
 const START_MS = Date.now();

@@ -9,7 +9,7 @@ import { SEARCH_PROTOCOL } from '../../../src/features/logs/protocol/stream.ts';
 import { SkeinError } from '../../../src/lib/errors.ts';
 import { serveBytes } from '../../../src/mesh/byte-stream.ts';
 import { until } from '../../support/until.ts';
-import { podOf, type Written } from './docker-files.ts';
+import { podOf, type Written } from './log-files.ts';
 import { LogCluster, type LogNode } from './support.ts';
 
 /** After the namespace was made. */
@@ -198,7 +198,7 @@ t.test(
     node.dockerFailure = new Error('no socket');
     const kept = await cluster.search({ grep: 'line' });
     t.same(kept.lines, ['p line 2']);
-    t.match(kept.end, { isComplete: false, unasked: [{ message: /Docker fails: no socket/ }] });
+    t.match(kept.end, { isComplete: false, unasked: [{ message: /runtime fails: no socket/ }] });
   },
 );
 
@@ -275,4 +275,53 @@ t.test('logs: a pattern that backtracks without end is stopped', async (t) => {
   await node.run({ pod: 'p', files: [many(2_000, () => `${'a'.repeat(200)}cb`)] });
   const { end } = await cluster.search({ grep: '^(a*)(a*)(a*)(a*)\\1\\2\\3\\4b' });
   t.match(end.unasked, [{ message: /fails with this pattern: (it takes over 5 s|.*memory)/ }]);
+});
+
+t.test("logs: containerd's are searched like Docker's, live, kept and compressed", async (t) => {
+  const cluster = await LogCluster.start(t);
+  const node = await cluster.addNode('a');
+  const runtime = 'containerd';
+  await node.ran({ pod: 'old', files: [said(3)] });
+  // Rotations have cut two lines.
+  const files: Written[][] = [
+    [...PADDING, [at(4), 'li', 'P']],
+    [[at(5), 'ne 4'], ...PADDING.map(([, text]): Written => [at(5.5), text]), [at(6), 'l', 'P']],
+    [[at(7), 'ine 6'], ...said(8)],
+  ];
+  const kept = await node.ran({ pod: 'p', runtime, files });
+  await node.run({ pod: 'live', runtime, files: [[[at(9), 'lin', 'P']], [[at(10), 'e 9']]] });
+  const all = ['old line 3', 'p line 4', 'p line 6', 'p line 8', 'live line 9'];
+  for (const state of ['plain', 'compressed']) {
+    t.same((await cluster.search({ grep: '^line [0-9]$' })).lines, all, state);
+    t.same((await cluster.search({ grep: '^[^#]' })).lines, all, 'without their halves');
+    t.same((await cluster.search({ tailLines: '3' })).lines, all.slice(-3));
+    t.same((await cluster.search({ sinceTime: iso(6) })).lines, all.slice(-3));
+    await packed(node, kept);
+  }
+});
+
+t.test('logs: a line that was stored a minute after the end is found by its time', async (t) => {
+  const cluster = await LogCluster.start(t);
+  const node = await cluster.addNode('a');
+  const ended = { atMs: at(2), exitCode: 0, loggedAtMs: at(62) };
+  await node.ran({ pod: 'p', files: [said(1, 62)], ended });
+  t.same((await cluster.search({ sinceTime: iso(60) })).lines, ['p line 62']);
+});
+
+t.test('logs: the answer is incomplete if it covers an end that may lack lines', async (t) => {
+  const cluster = await LogCluster.start(t);
+  const node = await cluster.addNode('a');
+  const ended = { atMs: at(2), exitCode: 1, mayLackLastLines: true };
+  await node.run({ pod: 'live', files: [said(1)], ended });
+  await node.ran({ pod: 'kept', files: [said(0)], ended });
+  await node.ran({ pod: 'fine', files: [said(60)] });
+  for (const name of ['live', 'kept']) {
+    const { lines, end } = await cluster.search({ kind: 'Pod', name });
+    t.equal(lines.length, 1);
+    const message = `the last lines of ${name}/app may be missing`;
+    t.match(end, { isComplete: false, unasked: [{ node: 'a', message }] });
+  }
+  const others = [{ sinceTime: iso(30) }, { untilTime: iso(1) }, { tailLines: '1' }];
+  for (const query of [...others, { kind: 'Pod', name: 'fine' }])
+    t.ok((await cluster.search(query)).end.isComplete, JSON.stringify(query));
 });

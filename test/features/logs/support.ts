@@ -27,7 +27,7 @@ import {
 } from '../../api/http/harness.ts';
 import { scratch } from '../../support/data-dir.ts';
 import { MemoryNetwork } from '../../support/memory-mesh.ts';
-import { podOf, type RunSpec, removeRun, writeRun } from './docker-files.ts';
+import { podOf, type RunSpec, removeRun, writeRun } from './log-files.ts';
 
 const SETTINGS = {
   keptLogsMib: 256,
@@ -116,7 +116,10 @@ export class LogCluster {
     const node: LogNode = {
       ...{ mesh, agent, answer, directory },
       async run(spec) {
-        const run = await writeRun(`${root}/docker`, { metadata: podOf('Job/x'), ...spec });
+        const run = await writeRun(`${root}/${spec.runtime ?? 'docker'}`, {
+          metadata: podOf('Job/x'),
+          ...spec,
+        });
         inDocker.add(run);
         return run;
       },

@@ -5,7 +5,7 @@
  * containers.
  */
 
-import { statfs } from 'node:fs/promises';
+import { stat, statfs } from 'node:fs/promises';
 import { withDeadline } from '../../../../src/lib/async.ts';
 import type { Clock } from '../../../../src/lib/clock.ts';
 import { hasCode, messageOf } from '../../../../src/lib/errors.ts';
@@ -106,7 +106,7 @@ export class LogKeeping implements ContainerLogs {
   /**
    * Offers a container's log to the keeper. Rejects if the inspection times out: the removal would
    * time out too, and the next attempt can still save the log. Other failures are only logged,
-   * because Docker can remove a damaged container that it cannot inspect.
+   * because a runtime may remove a damaged container that it cannot inspect.
    */
   async #offer(keeper: LogKeeper, id: string, signal: AbortSignal): Promise<void> {
     const { clock, log } = this.#deps;
@@ -130,8 +130,16 @@ export class LogKeeping implements ContainerLogs {
     const info = await withTimeout('inspect', { clock, signal }, (one) => runtime.inspect(id, one));
     const run = info && this.#runOf(info);
     if (!info?.kept?.logPath || run === undefined) return undefined;
-    const ended = { atMs: Math.max(info.finishedAtMs, info.createdAtMs), exitCode: info.exitCode };
-    return { ...run, logPath: info.kept.logPath, ...(info.state !== 'running' && { ended }) };
+    const { logPath } = info.kept;
+    if (info.state === 'running') return { ...run, logPath };
+    const file = await stat(logPath).catch(() => undefined);
+    const ended = {
+      atMs: Math.max(info.finishedAtMs, info.createdAtMs),
+      exitCode: info.exitCode,
+      ...(file && { loggedAtMs: Math.ceil(file.mtimeMs) }),
+      ...(info.mayLackLastLines && { mayLackLastLines: true }),
+    };
+    return { ...run, logPath, ended };
   }
 
   #runOf({ id, labels, createdAtMs }: ContainerSummary): ContainerRun | undefined {

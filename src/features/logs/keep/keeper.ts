@@ -1,17 +1,7 @@
 /** Takes over the logs of removed containers, compresses them, and deletes what exceeds a limit. */
 
-import {
-  type FileHandle,
-  mkdir,
-  open,
-  readlink,
-  rename,
-  rm,
-  stat,
-  symlink,
-  utimes,
-} from 'node:fs/promises';
-import { dirname, join } from 'node:path';
+import { type FileHandle, open, rm, stat, utimes } from 'node:fs/promises';
+import { join } from 'node:path';
 import { keptLogsName } from '../../../../agents/node/common/container-logs.ts';
 import type { GiveUpWhile } from '../../../../agents/node/common/volume-disk.ts';
 import { logRootOf } from '../../../../agents/node/pods/runtime/logs/log-formats.ts';
@@ -20,10 +10,11 @@ import type { Clock } from '../../../lib/clock.ts';
 import { messageOf } from '../../../lib/errors.ts';
 import { KeyedMutex } from '../../../lib/keyed-mutex.ts';
 import type { Logger } from '../../../lib/logger.ts';
-import { exists, ifMissing } from '../../../lib/missing-files.ts';
-import { syncDirectory, writePrivateFile } from '../../../lib/private-file.ts';
+import { ifMissing } from '../../../lib/missing-files.ts';
+import { writePrivateFile } from '../../../lib/private-file.ts';
 import { pipeThrough } from '../lines/pipeline.ts';
 import { folderOf, linkRun, readRecord } from './kept-files.ts';
+import { moveFormer, placeKeptLogs } from './kept-place.ts';
 import { Ledger, type LedgerFile } from './ledger.ts';
 import { decideDrops, dropOrder } from './retention.ts';
 import type { RunRecord } from './run-record.ts';
@@ -68,15 +59,18 @@ export class Keeper {
 
   /** Resolves when a power cut can no longer lose the files. It does not wait for `upkeep`. */
   async keep(record: RunRecord, logPath: string): Promise<void> {
-    const { link, filesMax } = this.#options;
-    await this.#locked('link', () => this.#linkBeside(logPath));
+    const { link, nodeName, filesMax } = this.#options;
+    const target = join(logRootOf(logPath), keptLogsName(nodeName));
+    await this.#locked('link', async () => {
+      if (await placeKeptLogs(link, target)) this.#ledger.invalidate();
+    });
     await this.#ledger.adding(record, async () => {
       if (await readRecord(folderOf(link, record))) return;
       await linkRun(link, record, { logPath, filesMax });
     });
   }
 
-  /** Drops what exceeds a limit, and compresses one file. */
+  /** Drops what exceeds a limit, and compresses or moves one file or run. */
   upkeep(signal: AbortSignal): Promise<Upkeep> {
     const { link, bytesMax, ageMsMax, reserveBytes } = this.#options;
     const ledger = this.#ledger;
@@ -98,6 +92,7 @@ export class Keeper {
         await this.#pack(file, signal);
         return 'busy';
       }
+      if (await this.#moveFormer()) return 'busy';
       return ledger.isEmpty ? 'empty' : 'resting';
     });
   }
@@ -148,21 +143,15 @@ export class Keeper {
     await this.#ledger.settle(file);
   }
 
-  /**
-   * Creates the folder for kept logs beside the runtime's logs, and points the symlink to it. The
-   * folder must be there because a hard link cannot cross file systems.
-   */
-  async #linkBeside(logPath: string): Promise<void> {
-    const { link, nodeName } = this.#options;
-    const target = join(logRootOf(logPath), keptLogsName(nodeName));
-    if ((await readlink(link).catch(ifMissing(''))) === target && (await exists(target))) return;
-    // Create the symlink before the folder, since `skein reset` finds the folder through it.
-    await rm(`${link}.new`, { force: true });
-    await symlink(target, `${link}.new`);
-    await rename(`${link}.new`, link);
-    await mkdir(target, { recursive: true, mode: 0o700 });
-    await Promise.all([link, target].map((path) => syncDirectory(dirname(path))));
-    this.#ledger.invalidate();
+  /** A run that cannot be moved stays where searches find it, and the next upkeep tries again. */
+  #moveFormer(): Promise<boolean> {
+    return moveFormer(this.#options.link, this.#ledger).catch((error: unknown) => {
+      this.#log.warn(
+        { error: messageOf(error) },
+        'cannot move the kept logs of the former runtime',
+      );
+      return false;
+    });
   }
 
   async #locked<T>(key: 'link' | 'ledger', work: () => Promise<T>): Promise<T> {

@@ -9,19 +9,17 @@
 
 import { cp, link, mkdir, open, readdir, readFile, rm, stat } from 'node:fs/promises';
 import { basename } from 'node:path';
-import { type LogFile, listLogFiles } from '../../../../agents/node/pods/runtime/logs/log-files.ts';
+import {
+  type LogFile,
+  type LogFileName,
+  listLogFiles,
+} from '../../../../agents/node/pods/runtime/logs/log-files.ts';
 import { formatNameOf } from '../../../../agents/node/pods/runtime/logs/log-formats.ts';
 import { isRecord } from '../../../lib/is-record.ts';
 import { jsonOrUndefined } from '../../../lib/json-or-undefined.ts';
 import { ifMissing } from '../../../lib/missing-files.ts';
 import { syncDirectory, writePrivateFile } from '../../../lib/private-file.ts';
 import type { RunRecord } from './run-record.ts';
-
-export type KeptFile = {
-  readonly path: string;
-  readonly age: number;
-  readonly isPacked: boolean;
-};
 
 export type OpenFile = Pick<LogFile, 'handle' | 'sizeBytes'> & { readonly isPacked?: boolean };
 
@@ -60,7 +58,7 @@ export async function readDroppedMs(root: string, namespace: string): Promise<nu
 }
 
 /** A run's log files, the oldest first. If a file exists plain and gzipped, lists the plain one. */
-export async function filesIn(folder: string): Promise<KeptFile[]> {
+export async function filesIn(folder: string): Promise<LogFileName[]> {
   const names = await readdir(folder).catch(ifMissing<string[]>([]));
   const files = names.flatMap((name) => {
     const [, age, suffix] = /^(\d+)\.log(\.gz)?$/.exec(name) ?? [];
@@ -92,10 +90,19 @@ export async function linkRun(
   record: RunRecord,
   { logPath, filesMax }: { readonly logPath: string; readonly filesMax: number },
 ): Promise<void> {
-  const folder = folderOf(root, record);
-  if (!FOLDER.test(basename(folder))) return;
   const files = await listLogFiles(logPath);
-  if (files.length === 0) return;
+  const cut = files.length >= filesMax && { isRotatedOut: true };
+  await writeRun(root, { ...record, format: formatNameOf(logPath), ...cut }, files);
+}
+
+/** Makes a run's folder of these files, durably. Does nothing if there are none. */
+export async function writeRun(
+  root: string,
+  record: RunRecord,
+  files: readonly LogFileName[],
+): Promise<void> {
+  const folder = folderOf(root, record);
+  if (!FOLDER.test(basename(folder)) || files.length === 0) return;
   await rm(folder, { recursive: true, force: true });
   await mkdir(folder, { mode: 0o700 });
   const linked = files.map(({ path, age, isPacked }) => {
@@ -103,13 +110,8 @@ export async function linkRun(
     return linkOrCopy(path, kept).catch(ifMissing(undefined));
   });
   await Promise.all(linked);
-  const whole: RunRecord = {
-    ...record,
-    format: formatNameOf(logPath),
-    ...(files.length >= filesMax && { isRotatedOut: true }),
-  };
   await Promise.all([
-    writePrivateFile(`${folder}/${RECORD}`, JSON.stringify(whole)),
+    writePrivateFile(`${folder}/${RECORD}`, JSON.stringify(record)),
     syncDirectory(root),
   ]);
 }

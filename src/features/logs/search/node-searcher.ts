@@ -1,7 +1,11 @@
 /** Searches the logs of this node: those that the runtime has, and the kept ones. */
 
 import { stat } from 'node:fs/promises';
-import type { ContainerLogs, ContainerRun } from '../../../../agents/node/common/container-logs.ts';
+import {
+  type ContainerLogs,
+  type ContainerRun,
+  formerLogsLink,
+} from '../../../../agents/node/common/container-logs.ts';
 import { formatNameOf, logFormat } from '../../../../agents/node/pods/runtime/logs/log-formats.ts';
 import type { Clock } from '../../../lib/clock.ts';
 import { hasCode, messageOf, SkeinError } from '../../../lib/errors.ts';
@@ -12,7 +16,8 @@ import { isSelected, type RunRecord } from '../keep/run-record.ts';
 import { matching } from '../lines/grep.ts';
 import { LatestLines, type Line, type Lines, mergeByTime } from '../lines/merge.ts';
 import { type NodeRecord, type NodeSearch, timeOf } from '../protocol/node-search.ts';
-import { candidatesIn, closeRun, openRun, type RunFile } from './read-run.ts';
+import { candidatesIn, closeRun, openRun, type Reading, type RunFile } from './read-run.ts';
+import { Seams } from './seams.ts';
 
 export type SearchedNode = {
   readonly containers: Pick<ContainerLogs, 'list'>;
@@ -34,10 +39,12 @@ type Run = Omit<RunRecord, 'labels'> & { readonly logPath?: string };
 const OPEN_RUNS_MAX = 128;
 const SOURCES_PER_RECORD = 200;
 /**
- * How much later than a container's end its lines may be dated. Docker timestamps a line when it
- * stores it, and may go on draining an ended container's output for over 10 s.
+ * How much later than a container's end its lines may be dated. A runtime timestamps a line when
+ * it stores it. The records of release 0.5.0 do not say when that was.
  */
 const END_SLACK_MS = 15_000;
+/** A notice names at most this many containers, and gives only the number of the others. */
+const NAMED_RUNS_MAX = 3;
 
 /** Performs one search. */
 export class NodeSearcher {
@@ -48,15 +55,23 @@ export class NodeSearcher {
   /** The first reason why lines are missing. */
   #problem: string | undefined;
   #keptSince = '';
+  /** The runs that were read up to their end, of which the runtime may have dropped lines. */
+  readonly #cutShort: Run[] = [];
+  /** The folders of kept logs, in the order in which a run moves through them. */
+  readonly #roots: readonly string[];
 
   constructor(node: SearchedNode, search: NodeSearch, signal: AbortSignal) {
     this.#node = node;
+    this.#roots = [formerLogsLink(node.link), node.link];
     this.#search = search;
     this.#signal = signal;
     this.#timeBudget = new TimeBudget(node.clock);
   }
 
-  /** Yields the answer. If the runtime fails or a file is damaged, it throws after all other lines. */
+  /**
+   * Yields the answer. If the runtime fails or may have dropped lines, or if a file is damaged, it
+   * throws after all other lines.
+   */
   async *answer(): AsyncGenerator<Uint8Array, void> {
     const { since = '', until, tailLines } = this.#search;
     const selected = await this.#select();
@@ -70,6 +85,8 @@ export class NodeSearcher {
     yield encode([{ type: 'listed', selected: selected.length }]);
     const lines = tailLines === undefined ? this.#all(runs) : this.#latest(runs, tailLines);
     for await (const batch of lines) if (batch.length > 0) yield encode(batch);
+    // Skein's own searches only quote lines, and would take this for a node that does not answer.
+    if (this.#cutShort.length > 0 && !this.#search.isOwn) this.#problem ??= lossIn(this.#cutShort);
     if (this.#problem !== undefined) throw new SkeinError('runtime-failed', this.#problem);
     yield encode([await this.#end()]);
   }
@@ -79,7 +96,7 @@ export class NodeSearcher {
    * before its container is removed, so a container that is removed meanwhile is not missed.
    */
   async #select(): Promise<Run[]> {
-    const { containers, recordOf, link } = this.#node;
+    const { containers, recordOf } = this.#node;
     const search = this.#search;
     const runs = new Map<string, Run>();
     const add = ({ labels: _, ...run }: RunRecord & Run) => runs.set(run.id, run);
@@ -90,11 +107,13 @@ export class NodeSearcher {
     } catch (error) {
       this.#problem = `only kept logs were searched, as the container runtime fails: ${messageOf(error)}`;
     }
-    for (const { namespace, id } of await listKept(link)) {
-      if (namespace !== search.namespace || id === DROPPED || runs.has(id)) continue;
-      this.#signal.throwIfAborted();
-      const record = await readRecord(folderOf(link, { namespace, id }));
-      if (record && isSelected(record, search)) add(record);
+    for (const root of this.#roots) {
+      for (const { namespace, id } of await listKept(root)) {
+        if (namespace !== search.namespace || id === DROPPED || runs.has(id)) continue;
+        this.#signal.throwIfAborted();
+        const record = await readRecord(folderOf(root, { namespace, id }));
+        if (record && isSelected(record, search)) add(record);
+      }
     }
     return [...runs.values()];
   }
@@ -108,9 +127,9 @@ export class NodeSearcher {
   }
 
   async *#whole(run: Run, source: number): Lines {
-    const files = await this.#open(run);
+    const { files, read } = await this.#open(run, source);
     try {
-      for (const file of files) yield* this.#read(file, run, source);
+      for (const file of files) yield* read(file);
     } finally {
       await closeRun(files);
     }
@@ -125,12 +144,11 @@ export class NodeSearcher {
     const ordered = runs.map((run, source) => ({ run, source, at: lastAt(run) }));
     for (const { run, source, at } of ordered.sort((a, b) => (a.at < b.at ? 1 : -1))) {
       if (count === 0 || latest.isFullAfter(at)) break;
-      const files = await this.#open(run);
+      const { files, read } = await this.#open(run, source);
       try {
         for (const file of files.toReversed()) {
           if (latest.isFullAfter(file.lastAt)) break;
-          for await (const batch of this.#matching(this.#read(file, run, source)))
-            latest.add(batch);
+          for await (const batch of this.#matching(read(file))) latest.add(batch);
         }
       } finally {
         await closeRun(files);
@@ -144,17 +162,22 @@ export class NodeSearcher {
     return pattern ? matching(lines, pattern, this.#signal) : lines;
   }
 
-  async #open(run: Run): Promise<RunFile[]> {
-    const { link, filesMax } = this.#node;
-    const files = await openRun(folderOf(link, run), run.logPath);
+  async #open(run: Run, source: number): Promise<{ files: RunFile[]; read(file: RunFile): Lines }> {
+    const { filesMax } = this.#node;
+    const { until = '~' } = this.#search;
+    const folders = this.#roots.map((root) => folderOf(root, run));
+    const files = await openRun(folders, run.logPath);
     const isCut = run.logPath === undefined ? run.isRotatedOut : files.length >= filesMax;
     if (isCut && files[0]) this.#lacksBefore(files[0].lastAt);
-    return files;
+    if (run.ended?.mayLackLastLines && timeOf(run.ended.atMs) <= until) this.#cutShort.push(run);
+    const [format, signal] = [logFormat(run.format), this.#signal];
+    const seams = new Seams(files, format, signal);
+    const reading = { ...this.#search, format, seams, source, signal };
+    return { files, read: (file) => this.#read(file, run, reading) };
   }
 
-  async *#read(file: RunFile, { pod, container, format }: Run, source: number): Lines {
+  async *#read(file: RunFile, { pod, container }: Run, reading: Reading): Lines {
     const signal = this.#signal;
-    const reading = { ...this.#search, format: logFormat(format), source, signal };
     try {
       for await (const batch of candidatesIn(file, reading)) {
         signal.throwIfAborted();
@@ -168,9 +191,9 @@ export class NodeSearcher {
   }
 
   async #end(): Promise<NodeRecord> {
-    const { link, begunPath, ageMsMax, clock } = this.#node;
+    const { begunPath, ageMsMax, clock } = this.#node;
     const { namespace, namespaceAt, since } = this.#search;
-    this.#lacksBefore(timeOf(await readDroppedMs(link, namespace)));
+    for (const root of this.#roots) this.#lacksBefore(timeOf(await readDroppedMs(root, namespace)));
     // Report the start of keeping and the age limit as a gap only if the search has `since`. A
     // search without it asks for whatever is there, so it is told only of lines that were dropped.
     if (since !== undefined) {
@@ -190,7 +213,16 @@ export class NodeSearcher {
 /**
  * An upper bound for the times of the run's lines. While it runs, '~', which sorts after any time.
  */
-const lastAt = ({ ended }: Run): string => (ended ? timeOf(ended.atMs + END_SLACK_MS) : '~');
+function lastAt({ ended }: Run): string {
+  return ended ? timeOf(Math.max(ended.atMs, ended.loggedAtMs ?? 0) + END_SLACK_MS) : '~';
+}
+
+function lossIn(runs: readonly Run[]): string {
+  const names = [...new Set(runs.map(({ pod, container }) => `${pod}/${container}`))];
+  const more = names.length > NAMED_RUNS_MAX ? ` and ${names.length - NAMED_RUNS_MAX} more` : '';
+  const named = names.slice(0, NAMED_RUNS_MAX).join(', ') + more;
+  return `the last lines of ${named} may be missing, as the container runtime was too busy to store them`;
+}
 
 function sourceOf({ pod, podUid, container, restartCount, createdAtMs, ended }: Run) {
   const end = ended && { ended: { at: timeOf(ended.atMs), exitCode: ended.exitCode } };

@@ -12,12 +12,14 @@ import { grepStage, pipeThrough } from '../lines/pipeline.ts';
 import { splitLines } from '../lines/split-lines.ts';
 import { type Search, TIME, timeOf } from '../protocol/node-search.ts';
 import { RECORD_BYTES_MAX } from '../protocol/stream.ts';
+import type { Seams } from './seams.ts';
 
 /** `lastAt`: an upper bound for the times of the file's lines. */
 export type RunFile = OpenFile & { readonly lastAt: string };
 
 export type Reading = Pick<Search, 'since' | 'until' | 'pattern' | 'tailLines'> & {
   readonly format: LogFormat;
+  readonly seams: Seams;
   readonly source: number;
   readonly signal: AbortSignal;
 };
@@ -35,15 +37,22 @@ const CPU_SECONDS = 120;
 const SMALL_BYTES = 8 * 1024;
 
 /**
- * Opens a run's files, the oldest first. If the runtime removes the container meanwhile, the kept files
- * in `folder` are used. The caller closes the files.
+ * Opens a run's files, the oldest first. If the runtime removes the container meanwhile, the kept
+ * files are used. `folders` are in the order in which a run moves through them. The caller closes
+ * the files.
  */
-export async function openRun(folder: string, logPath: string | undefined): Promise<RunFile[]> {
-  const living: OpenFile[] = logPath === undefined ? [] : await openLogFiles(logPath);
-  // The log is linked into `folder` before the runtime deletes any file, so the longer list is complete.
-  const kept = await openKept(folder);
-  await closeRun(kept.length > living.length ? living : kept);
-  const stamped = (kept.length > living.length ? kept : living).map(async (file) => {
+export async function openRun(
+  folders: readonly string[],
+  logPath: string | undefined,
+): Promise<RunFile[]> {
+  let files: OpenFile[] = logPath === undefined ? [] : await openLogFiles(logPath);
+  // A log is whole in its next place before any file is deleted, so the longest list is complete.
+  for (const folder of folders) {
+    const kept = await openKept(folder);
+    await closeRun(kept.length > files.length ? files : kept);
+    if (kept.length > files.length) files = kept;
+  }
+  const stamped = files.map(async (file) => {
     const { mtimeMs } = await file.handle.stat();
     return { ...file, lastAt: timeOf(mtimeMs + STAMP_SLACK_MS) };
   });
@@ -62,11 +71,17 @@ export async function closeRun(files: readonly OpenFile[]): Promise<void> {
 export async function* candidatesIn(file: RunFile, reading: Reading): Lines {
   const { since = '', until, format, source } = reading;
   if (file.lastAt < since) return;
-  const entries = file.sizeBytes <= SMALL_BYTES ? contentOf(file) : filtered(file, reading);
-  for await (const batch of splitLines(entries, RECORD_BYTES_MAX)) {
-    const lines = batch.flatMap((entry) => lineOf(format.parse(entry), source) ?? []);
-    yield lines.filter(({ time }) => time >= since && (until === undefined || time <= until));
-  }
+  const linesOf = (entries: readonly LogEntry[]) =>
+    entries
+      .flatMap((entry) => lineOf(entry, source) ?? [])
+      .filter(({ time }) => time >= since && (until === undefined || time <= until));
+  const { halves, joined } = await reading.seams.of(file);
+  const isWhole = ({ time, stream }: LogEntry) =>
+    !halves.some((half) => half.time === time && half.stream === stream);
+  yield linesOf(joined);
+  const raws = file.sizeBytes <= SMALL_BYTES ? contentOf(file) : filtered(file, reading);
+  for await (const batch of splitLines(raws, RECORD_BYTES_MAX))
+    yield linesOf(batch.flatMap((raw) => format.parse(raw) ?? []).filter(isWhole));
 }
 
 function filtered(file: OpenFile, { pattern, tailLines, until, format, signal }: Reading) {
@@ -75,8 +90,8 @@ function filtered(file: OpenFile, { pattern, tailLines, until, format, signal }:
   const stages = [
     ...(file.isPacked ? ['gzip -dc'] : []),
     ...(ofEntries ? [grepStage(`-E${pattern.ignoreCase ? 'i' : ''} -e "$1"`)] : []),
-    // Take one extra entry, since the last may be half written.
-    ...(isTail ? [`tail -n ${tailLines + 1}`] : []),
+    // Take extra entries: the last may be half written, and each stream may end with half a line.
+    ...(isTail ? [`tail -n ${tailLines + 3}`] : []),
   ];
   // Read only up to the size that the file had when opened: a log may grow as fast as it is read.
   if (stages.length === 0) stages.push(`head -c ${file.sizeBytes}`);
@@ -93,8 +108,8 @@ async function* contentOf({ handle, sizeBytes, isPacked }: OpenFile): AsyncGener
   });
 }
 
-function lineOf(entry: LogEntry | undefined, source: number): Line | undefined {
-  if (entry === undefined || !TIME.test(entry.time)) return undefined;
+function lineOf(entry: LogEntry, source: number): Line | undefined {
+  if (!TIME.test(entry.time)) return undefined;
   const { time, stream, text: log } = entry;
   // Strip the line ending, which is `\r\n` if the container has a terminal.
   const text = log.slice(0, log.length - (log.endsWith('\r\n') ? 2 : Number(log.endsWith('\n'))));

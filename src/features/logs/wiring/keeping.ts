@@ -8,7 +8,7 @@ import type { Keeping, LoggingHost, NodeFiles } from './logging-host.ts';
 
 const MIB = 1024 ** 2;
 const HOUR_MS = 3_600_000;
-/** Docker needs a moment to remove the container. */
+/** The runtime needs a moment to remove the container. */
 const PACK_DELAY_MS = 1_000;
 /** While any log is kept, the age limit and the free space are checked this often. */
 const CHECK_MS = 30_000;

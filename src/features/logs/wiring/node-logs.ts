@@ -2,7 +2,7 @@
 
 import { mkdir, readdir, rm, writeFile } from 'node:fs/promises';
 import { dirname } from 'node:path';
-import { keptLogsLink } from '../../../../agents/node/common/container-logs.ts';
+import { formerLogsLink, keptLogsLink } from '../../../../agents/node/common/container-logs.ts';
 import {
   type NodeAgent,
   type NodeAgentContext,
@@ -58,7 +58,8 @@ async function lazyKeeper(
   };
   // Ignore errors. Usually the file exists already, and a full disk must not stop the node's start.
   await (isKeeping ? noteBeginning(begunPath) : rm(begunPath)).catch(() => {});
-  if ((await readdir(link).catch(() => [])).length > 0) context.background(load());
+  const lists = [link, formerLogsLink(link)].map((root) => readdir(root).catch(() => []));
+  if ((await Promise.all(lists)).flat().length > 0) context.background(load());
   return {
     keep: async (run) => (await load()).keep(run),
     giveUpWhile: async (path, isShort) => (await keeper)?.giveUpWhile(path, isShort),

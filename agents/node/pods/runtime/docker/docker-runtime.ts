@@ -51,6 +51,7 @@ import { pullImage, restoreName } from './docker-pull.ts';
 import { createBody, imitatesPrivileged, limitsConfig, stopTimeout } from './docker-request.ts';
 import { hostDevices } from './host-devices.ts';
 import { ImageAccountsReader } from './image-accounts.ts';
+import { mayLackLastLines } from './lost-lines.ts';
 import { processUser } from './oci-config.ts';
 import { openFilesLimit } from './open-files.ts';
 import { recursiveReadOnlyRuntimes } from './recursive-read-only.ts';
@@ -253,7 +254,9 @@ export class DockerRuntime implements ContainerRuntime {
 
   async inspect(id: string, signal: AbortSignal): Promise<ContainerInspection | undefined> {
     const info = await this.#inspect(id, signal);
-    return info && inspectionOf(info, this.#clock);
+    if (info === undefined) return undefined;
+    const loss = (await mayLackLastLines(info)) && { mayLackLastLines: true };
+    return { ...inspectionOf(info, this.#clock), ...loss };
   }
 
   async seLinuxLabels(id: string, signal: AbortSignal): Promise<SeLinuxLabels | undefined> {

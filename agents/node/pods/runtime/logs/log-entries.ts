@@ -16,6 +16,8 @@ export type LogFormat = {
    * container's exit. 0 if the runtime closes the file first.
    */
   readonly settleMs: number;
+  /** True if a rotation may cut any line into two pieces. */
+  readonly cutsAtRotation: boolean;
   /** Parses a line of a file. Undefined if it is damaged. */
   parse(raw: string): LogEntry | undefined;
   /** Pieces of a pattern for `grep -E` that find a message in its entry. */

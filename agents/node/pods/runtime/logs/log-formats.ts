@@ -11,6 +11,7 @@ export type LogFormatName = keyof typeof FORMATS;
 const JSON_FILE: LogFormat = {
   encoding: 'utf8',
   settleMs: 0,
+  cutsAtRotation: false,
   parse: (raw) => jsonEntry(raw) ?? jsonEntry(raw.slice(Math.max(0, raw.lastIndexOf('{"log":"')))),
   around: { start: 'g":"', end: String.raw`(\\r)?(\\n)?"`, before: '', after: '.*,' },
   // <root>/containers/<id>/<id>-json.log
@@ -22,6 +23,7 @@ const CRI: LogFormat = {
   encoding: 'latin1',
   // containerd writes its last few KiB in the background, and tells nobody when it is done.
   settleMs: 200,
+  cutsAtRotation: true,
   parse: criEntry,
   around: { start: ' [FP] ', end: '[^ -~]?$', before: ' std(out|err).*', after: '' },
   // <root>/pods/<pod>/<container>/<attempt>.log

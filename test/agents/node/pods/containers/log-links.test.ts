@@ -1,5 +1,6 @@
 import { mkdir, mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
+import { dirname } from 'node:path';
 import t, { type Test } from 'tap';
 import { LABEL, TYPE_SANDBOX } from '../../../../../agents/node/pods/common/labels.ts';
 import { LogLinks, removeLogLinks } from '../../../../../agents/node/pods/containers/log-links.ts';
@@ -12,12 +13,14 @@ import { silentLogger } from '../../../../../src/lib/logger.ts';
 
 const never = new AbortController().signal;
 const app = { [LABEL.container]: 'app', [LABEL.restartCount]: '0' };
+const NESTED = 'pods/default_web_uid/app/0.log';
 const flat = (letter: string) => `web_default_app-${letter.repeat(64)}.log`;
 
-async function setUp(t: Test) {
+async function setUp(t: Test, { isLogNested = false } = {}) {
   const directory = await mkdtemp(`${tmpdir()}/skein-log-links-`);
   t.teardown(() => rm(directory, { recursive: true }));
   const root = `${directory}/log`;
+  const pathOf = (id: string) => (isLogNested ? `${root}/${NESTED}` : `${directory}/${id}`);
   const containers = new Map<string, ContainerSummary>();
   const links = new LogLinks(
     {
@@ -25,8 +28,7 @@ async function setUp(t: Test) {
       log: silentLogger,
       runtime: {
         list: async () => [...containers.values()],
-        inspect: async (id) =>
-          ({ id, kept: { logPath: `${directory}/${id}` } }) as ContainerInspection,
+        inspect: async (id) => ({ id, kept: { logPath: pathOf(id) } }) as ContainerInspection,
       },
     },
     root,
@@ -39,7 +41,8 @@ async function setUp(t: Test) {
       [LABEL.podNamespace]: 'default',
       ...kind,
     };
-    await writeFile(`${directory}/${id}`, `log of ${letter}`);
+    await mkdir(dirname(pathOf(id)), { recursive: true });
+    await writeFile(pathOf(id), `log of ${letter}`);
     containers.set(id, { id, labels, state: 'running', createdAtMs: 0 });
     return { id, labels };
   };
@@ -99,4 +102,33 @@ t.test('log links: a creation that ends half-way is removed, or completed', asyn
     await links.drained();
     t.equal(await readFile(`${root}/containers/${flat('a')}`, 'utf8'), 'log of a');
   }
+});
+
+t.test('log links: a real log in /var/log/pods is linked to, and never deleted', async (t) => {
+  const { root, containers, links, start } = await setUp(t, { isLogNested: true });
+  const container = await start('a', app);
+  const removals = [
+    () => links.onEvent({ kind: 'removed', ...container }, never),
+    () => removeLogLinks(root),
+    () => links.resync('any', never),
+  ];
+  containers.clear();
+  for (const remove of removals) {
+    links.onEvent({ kind: 'started', ...container }, never);
+    await links.drained();
+    t.equal(await readFile(`${root}/containers/${flat('a')}`, 'utf8'), 'log of a');
+    await remove();
+    await links.drained();
+    t.same(await readdir(`${root}/containers`), []);
+    t.equal(await readFile(`${root}/${NESTED}`, 'utf8'), 'log of a');
+  }
+});
+
+t.test("log links: a symlink does not replace another runtime's real log", async (t) => {
+  const { root, links, start } = await setUp(t);
+  await mkdir(dirname(`${root}/${NESTED}`), { recursive: true });
+  await writeFile(`${root}/${NESTED}`, 'real');
+  links.onEvent({ kind: 'started', ...(await start('a', app)) }, never);
+  await links.drained();
+  t.equal(await readFile(`${root}/${NESTED}`, 'utf8'), 'real');
 });

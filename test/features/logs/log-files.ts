@@ -1,4 +1,4 @@
-/** Log files as Docker's json-file driver writes them. */
+/** Log files as Docker and containerd write them. */
 
 import { randomBytes } from 'node:crypto';
 import { mkdir, rm, utimes, writeFile } from 'node:fs/promises';
@@ -6,11 +6,13 @@ import { dirname } from 'node:path';
 import type { LoggedRun } from '../../../agents/node/common/container-logs.ts';
 import type { ObjectMeta } from '../../../src/resources/generated/kinds.ts';
 
-/** The time of a line, in milliseconds, and its text. */
-export type Written = readonly [atMs: number, text: string];
+/** The time of a line, in milliseconds, and its text. `P`: containerd has cut the line here. */
+export type Written = readonly [atMs: number, text: string, tag?: 'P'];
 
 export type RunSpec = Partial<Omit<LoggedRun, 'id' | 'logPath'>> & {
   readonly pod: string;
+  /** Default `docker`. */
+  readonly runtime?: 'docker' | 'containerd';
   /** The oldest first. */
   readonly files: readonly (readonly Written[])[];
 };
@@ -22,14 +24,26 @@ export function entryOf([atMs, text]: Written): string {
   return `${JSON.stringify(entry).replace(/[<>&]/g, escaped)}\n`;
 }
 
-/** Writes the files of a container below Docker's data root. It has ended with its last line. */
-export async function writeRun(root: string, { files, ...spec }: RunSpec): Promise<LoggedRun> {
+/** In a zone two hours east of UTC. */
+export function criEntryOf([atMs, text, tag]: Written): string {
+  const time = new Date(atMs + 7_200_000).toISOString().replace('Z', '+02:00');
+  return `${time} stdout ${tag ?? 'F'} ${text}\n`;
+}
+
+/** Writes the files of a container below Docker's data root, or /var/log. It has ended with its last line. */
+export async function writeRun(
+  root: string,
+  { files, runtime = 'docker', ...spec }: RunSpec,
+): Promise<LoggedRun> {
   const id = randomBytes(32).toString('hex');
-  const logPath = `${root}/containers/${id}/${id}-json.log`;
+  const isDocker = runtime === 'docker';
+  const logPath = isDocker
+    ? `${root}/containers/${id}/${id}-json.log`
+    : `${root}/pods/${id}/app/0.log`;
   await mkdir(dirname(logPath), { recursive: true });
   for (const [age, lines] of files.toReversed().entries()) {
     const path = age === 0 ? logPath : `${logPath}.${age}`;
-    await writeFile(path, lines.map(entryOf).join(''), { mode: 0o640 });
+    await writeFile(path, lines.map(isDocker ? entryOf : criEntryOf).join(''), { mode: 0o640 });
     const last = new Date(lines.at(-1)?.[0] ?? Date.now());
     await utimes(path, last, last);
   }
@@ -42,7 +56,7 @@ export async function writeRun(root: string, { files, ...spec }: RunSpec): Promi
   };
 }
 
-/** What `docker rm` does to them. */
+/** What the container's removal does to them. */
 export const removeRun = ({ logPath }: LoggedRun): Promise<void> =>
   rm(dirname(logPath), { recursive: true });
 
