@@ -4,7 +4,7 @@ import { once } from 'node:events';
 import { chmod, rm } from 'node:fs/promises';
 import type { ServerHttp2Session } from 'node:http2';
 import type { ConnectRouter } from '@connectrpc/connect';
-import { createGrpcServer } from '../../agents/node/pods/plugins/grpc.ts';
+import { createGrpcServer } from '../../agents/node/pods/plugins/grpc-server.ts';
 
 export type GrpcServer = {
   /** Ends all connections and removes the socket. */

@@ -3,11 +3,11 @@
  * and status writes, and the events of success. They read by GET instead of from caches.
  */
 
-import type { Client } from '@connectrpc/connect';
 import {
   type Controller,
   VolumeCapability_AccessMode_Mode as MODE,
 } from '../../../agents/node/pods/plugins/generated/csi.generated.ts';
+import type { GrpcClient } from '../../../agents/node/pods/plugins/grpc.ts';
 import { isoSeconds } from '../../../src/lib/iso-seconds.ts';
 import { quantityOf, unitsOf } from '../../../src/resources/common/quantity.ts';
 import type {
@@ -39,7 +39,7 @@ import type { Content, Snapshot } from './snapshots.ts';
 export type Sidecar = {
   readonly driver: string;
   readonly attaches: boolean;
-  readonly csi: Client<typeof Controller>;
+  readonly csi: GrpcClient<typeof Controller>;
 };
 
 const ATTACHMENTS = `${STORAGE}/volumeattachments`;

@@ -1,7 +1,7 @@
 /** Stand-ins for snapshot-controller and external-snapshotter, for dynamic snapshots with the policy Delete. */
 
-import type { Client } from '@connectrpc/connect';
 import type { Controller } from '../../../agents/node/pods/plugins/generated/csi.generated.ts';
+import type { GrpcClient } from '../../../agents/node/pods/plugins/grpc.ts';
 import { isoSeconds } from '../../../src/lib/iso-seconds.ts';
 import type {
   PersistentVolume,
@@ -157,7 +157,7 @@ export function snapshotter({
   csi,
 }: {
   driver: string;
-  csi: Client<typeof Controller>;
+  csi: GrpcClient<typeof Controller>;
 }): void {
   void control<Content>(CONTENTS, async (content) => {
     const { metadata, spec, status } = content;

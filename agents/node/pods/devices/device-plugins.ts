@@ -6,7 +6,7 @@ import { quantityOf, unitsOf } from '../../../../src/resources/common/quantity.t
 import type { Pod, ResourceStatus } from '../../../common/kinds.ts';
 import { type AnyContainer, containersOf, uidOf } from '../common/pod-spec.ts';
 import type { ContainerAllocateResponse } from '../plugins/generated/device-plugin.generated.ts';
-import { grpcMessageOf } from '../plugins/grpc.ts';
+import { grpcMessageOf } from '../plugins/grpc-error.ts';
 import type { ContainerEdits } from './container-edits.ts';
 import { type Connection, type EndpointsDeps, PluginEndpoints } from './plugin-endpoints.ts';
 import type { StateFile } from './state-file.ts';

@@ -1,6 +1,5 @@
 /** The DRA drivers of a node: calls to them, and the removal of a lost driver's ResourceSlices. */
 
-import type { Client as GrpcClient } from '@connectrpc/connect';
 import type { Client } from '../../../../src/client/types.ts';
 import { sleep } from '../../../../src/lib/async.ts';
 import type { Clock } from '../../../../src/lib/clock.ts';
@@ -9,7 +8,8 @@ import type { Logger } from '../../../../src/lib/logger.ts';
 import { deleteIfPresent } from '../../../common/writes.ts';
 import { DRAPlugin } from '../plugins/generated/dra.generated.ts';
 import { DRAPlugin as BetaPlugin } from '../plugins/generated/dra-v1beta1.generated.ts';
-import { dialGrpc, grpcMessageOf } from '../plugins/grpc.ts';
+import { dialGrpc, type GrpcClient } from '../plugins/grpc.ts';
+import { grpcMessageOf } from '../plugins/grpc-error.ts';
 import type { Plugin } from '../plugins/plugin.ts';
 
 export type DriversDeps = {

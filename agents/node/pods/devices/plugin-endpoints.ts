@@ -2,7 +2,7 @@
 
 import type { Socket } from 'node:net';
 import { basename, join } from 'node:path';
-import { type Client, Code, ConnectError } from '@connectrpc/connect';
+import { Code, ConnectError } from '@connectrpc/connect';
 import { sleep } from '../../../../src/lib/async.ts';
 import type { Clock } from '../../../../src/lib/clock.ts';
 import type { Logger } from '../../../../src/lib/logger.ts';
@@ -12,7 +12,9 @@ import {
   type DevicePluginOptions,
   Registration,
 } from '../plugins/generated/device-plugin.generated.ts';
-import { createGrpcServer, dialGrpc, grpcMessageOf } from '../plugins/grpc.ts';
+import { dialGrpc, type GrpcClient } from '../plugins/grpc.ts';
+import { grpcMessageOf } from '../plugins/grpc-error.ts';
+import { createGrpcServer } from '../plugins/grpc-server.ts';
 import type { Plugin } from '../plugins/plugin.ts';
 import { withRegisterHeaders } from './register-headers.ts';
 
@@ -25,7 +27,7 @@ export type EndpointsDeps = {
 };
 
 export type Connection = {
-  readonly client: Client<typeof DevicePlugin>;
+  readonly client: GrpcClient<typeof DevicePlugin>;
   readonly options: DevicePluginOptions;
 };
 

@@ -1,7 +1,8 @@
 /** The registration handshake with one plugin. */
 
 import { Registration } from './generated/registration.generated.ts';
-import { dialGrpc, grpcMessageOf } from './grpc.ts';
+import { dialGrpc } from './grpc.ts';
+import { grpcMessageOf } from './grpc-error.ts';
 import type { Plugin, PluginHandler, PluginHandlers } from './plugin.ts';
 
 const CALL_TIMEOUT_MS = 10_000;

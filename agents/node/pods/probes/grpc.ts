@@ -3,6 +3,7 @@
 import { type ClientHttp2Session, connect, constants } from 'node:http2';
 import { joinHostPort } from '../../../../src/lib/ip.ts';
 import { ProtoWriter } from '../../../../src/lib/protobuf.ts';
+import { decodeStatusMessage } from '../plugins/grpc-error.ts';
 import type { CheckResult } from '../state/containers.ts';
 
 export type GrpcTarget = { readonly host: string; readonly port: number; readonly service: string };
@@ -79,21 +80,12 @@ function call(session: ClientHttp2Session, frame: Buffer): Promise<Answer> {
       const message = tail['grpc-message'] ?? head['grpc-message'] ?? '';
       resolve({
         code: code === undefined ? undefined : String(code),
-        message: decodedMessage(String(message)),
+        message: decodeStatusMessage(String(message)),
         body: Buffer.concat(chunks),
       });
     });
     stream.end(frame);
   });
-}
-
-/** grpc-message is percent-encoded; an invalid one is returned unchanged. */
-function decodedMessage(text: string): string {
-  try {
-    return decodeURIComponent(text);
-  } catch {
-    return text;
-  }
 }
 
 /** A length-prefixed HealthCheckRequest: field 1 is the service's name. */

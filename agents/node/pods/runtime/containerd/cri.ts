@@ -1,11 +1,11 @@
 /** The connection to containerd's CRI services, and the translation of its errors. */
 
 import type { DescService } from '@bufbuild/protobuf';
-import { type Client, Code, ConnectError } from '@connectrpc/connect';
 import { abortError } from '../../../../../src/lib/async.ts';
 import { messageOf, SkeinError } from '../../../../../src/lib/errors.ts';
 import { ImageService, RuntimeService } from '../../plugins/generated/cri.generated.ts';
-import { dialGrpc, type GrpcChannel } from '../../plugins/grpc.ts';
+import { dialGrpc, type GrpcChannel, type GrpcClient } from '../../plugins/grpc.ts';
+import { Code, hasStatus } from '../../plugins/grpc-error.ts';
 
 /** The headers with which a call of containerd's own services reaches CRI's objects. */
 export const CRI_NAMESPACE = { 'containerd-namespace': 'k8s.io' };
@@ -16,8 +16,8 @@ const MESSAGE_BYTES_MAX = 16 * 1024 * 1024;
 /** Connects at the first call, and again after a loss. */
 export class Cri {
   readonly socketPath: string;
-  readonly runtime: Client<typeof RuntimeService>;
-  readonly images: Client<typeof ImageService>;
+  readonly runtime: GrpcClient<typeof RuntimeService>;
+  readonly images: GrpcClient<typeof ImageService>;
   readonly #channel: GrpcChannel;
 
   constructor(socketPath: string) {
@@ -28,7 +28,7 @@ export class Cri {
   }
 
   /** A client of one of containerd's own services, on the same connection. */
-  client<S extends DescService>(service: S): Client<S> {
+  client<S extends DescService>(service: S): GrpcClient<S> {
     return this.#channel.client(service);
   }
 
@@ -48,7 +48,7 @@ export async function call<T>(what: string, signal: AbortSignal, work: Work<T>):
   } catch (error) {
     if (signal.aborted) throw abortError(signal);
     if (error instanceof SkeinError) throw error;
-    const message = error instanceof ConnectError ? error.rawMessage : messageOf(error);
+    const message = messageOf(error);
     const retryable = !hasStatus(error, Code.InvalidArgument) && !isNotFound(error);
     throw new SkeinError('runtime-failed', `${what}: ${message}`, { cause: error, retryable });
   }
@@ -72,6 +72,3 @@ export function callUnlessAbsent<T>(
 export const isUnimplemented = (error: unknown): boolean => hasStatus(error, Code.Unimplemented);
 
 const isNotFound = (error: unknown): boolean => hasStatus(error, Code.NotFound);
-
-const hasStatus = (error: unknown, code: Code): boolean =>
-  error instanceof ConnectError && error.code === code;

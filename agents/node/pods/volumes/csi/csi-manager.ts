@@ -20,7 +20,7 @@ import {
 } from '../../../../../src/resources/storage/csi-volumes.ts';
 import type { Node, PersistentVolumeClaim } from '../../../../common/kinds.ts';
 import { uidOf } from '../../common/pod-spec.ts';
-import { grpcMessageOf } from '../../plugins/grpc.ts';
+import { grpcMessageOf } from '../../plugins/grpc-error.ts';
 import type { Plugin } from '../../plugins/plugin.ts';
 import { mountedAt, type Outcome, setUpFailed } from '../outcome.ts';
 import { awaitsNode } from '../resize-progress.ts';

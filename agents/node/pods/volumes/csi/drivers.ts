@@ -1,15 +1,16 @@
 /** The registered CSI drivers, and calls to their Node service. */
 
-import { type CallOptions, type Client, Code, ConnectError } from '@connectrpc/connect';
 import {
   Node,
   type NodeGetInfoResponse,
   NodeServiceCapability_RPC_Type as RPC,
 } from '../../plugins/generated/csi.generated.ts';
-import { dialGrpc } from '../../plugins/grpc.ts';
+import { dialGrpc, type GrpcClient } from '../../plugins/grpc.ts';
+import type { CallOptions } from '../../plugins/grpc-call.ts';
+import { Code, GrpcError } from '../../plugins/grpc-error.ts';
 import type { Plugin } from '../../plugins/plugin.ts';
 
-type Call<T> = (node: Client<typeof Node>, options: CallOptions) => Promise<T>;
+type Call<T> = (node: GrpcClient<typeof Node>, options: CallOptions) => Promise<T>;
 
 export type Driver = {
   readonly plugin: Plugin;
@@ -18,7 +19,7 @@ export type Driver = {
   /** 0: no limit. */
   readonly volumesMax: number;
   can(capability: keyof typeof RPC): boolean;
-  /** Rejects with a ConnectError. */
+  /** Rejects with a GrpcError. */
   call<T>(call: Call<T>): Promise<T>;
 };
 
@@ -100,13 +101,8 @@ function volumesMaxOf({ maxVolumesPerNode }: NodeGetInfoResponse): number {
 }
 
 /** True if the driver itself said that the operation failed and is over. */
-export function isFinalError(error: unknown): error is ConnectError {
-  // A lost connection has a code too, but no status from the driver.
-  return (
-    error instanceof ConnectError &&
-    error.metadata.has('grpc-status') &&
-    !UNCERTAIN.includes(error.code)
-  );
+export function isFinalError(error: unknown): error is GrpcError {
+  return error instanceof GrpcError && error.isFromServer && !UNCERTAIN.includes(error.code);
 }
 
 /** A connection per call, so that a driver's restart needs no attention. */

@@ -1,13 +1,12 @@
 /** The node's part of a volume expansion, after external-resizer has expanded the PersistentVolume. */
 
-import { Code } from '@connectrpc/connect';
 import {
   compareQuantities,
   quantityOf,
   unitsOf,
 } from '../../../../../src/resources/common/quantity.ts';
 import type { PersistentVolumeClaim } from '../../../../common/kinds.ts';
-import { grpcMessageOf } from '../../plugins/grpc.ts';
+import { Code, grpcMessageOf } from '../../plugins/grpc-error.ts';
 import { awaitsNode, ResizeProgress } from '../resize-progress.ts';
 import { secretsOf } from './credentials.ts';
 import { isFinalError } from './drivers.ts';

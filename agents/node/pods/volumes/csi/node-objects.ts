@@ -1,6 +1,5 @@
 /** Keeps the node's CSINode, and its Node's topology labels, node IDs and volumesInUse. */
 
-import { Code } from '@connectrpc/connect';
 import { ApiError } from '../../../../../src/client/errors.ts';
 import { OWN_KEY, type Reconciler, runReconciler } from '../../../../../src/client/reconciler.ts';
 import type { ReconcileResult } from '../../../../../src/client/types.ts';
@@ -14,6 +13,7 @@ import {
   uniqueVolumeName,
 } from '../../../../../src/resources/storage/csi-volumes.ts';
 import type { CSINode, CSINodeDriver, Node } from '../../../../common/kinds.ts';
+import { Code } from '../../plugins/grpc-error.ts';
 import type { Driver, Drivers } from './drivers.ts';
 import type { Records } from './records.ts';
 import type { CsiDeps } from './types.ts';

@@ -5,7 +5,7 @@ import type { ReconcileResult } from '../../../../../src/client/types.ts';
 import type { PersistentVolumeDetails } from '../../../../../src/contracts/node-details.ts';
 import { entropyRandom } from '../../../../../src/lib/random.ts';
 import { type VolumeUsage, VolumeUsage_Unit } from '../../plugins/generated/csi.generated.ts';
-import { grpcMessageOf } from '../../plugins/grpc.ts';
+import { grpcMessageOf } from '../../plugins/grpc-error.ts';
 import type { OperationDeps } from './operations.ts';
 import type { CsiMount } from './requests.ts';
 

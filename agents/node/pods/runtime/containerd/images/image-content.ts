@@ -3,11 +3,11 @@
 import { createReadStream } from 'node:fs';
 import { stat } from 'node:fs/promises';
 import { timestampMs } from '@bufbuild/protobuf/wkt';
-import { Code } from '@connectrpc/connect';
 import { SkeinError } from '../../../../../../src/lib/errors.ts';
 import { packArchive } from '../../../images/archive.ts';
 import { digestOfTag } from '../../../images/names.ts';
 import type { ImageContent, StoredImage } from '../../../images/store.ts';
+import { Code } from '../../../plugins/grpc-error.ts';
 import { SOURCE_LABEL } from '../../content-files.ts';
 import type { Image as ImageRecord } from '../generated/images.generated.ts';
 import { type InspectedImage, listImages, shortName } from './cri-view.ts';

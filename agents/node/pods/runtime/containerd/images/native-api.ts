@@ -4,9 +4,11 @@
  */
 
 import { randomUUID } from 'node:crypto';
-import { type CallOptions, type Client, Code, ConnectError } from '@connectrpc/connect';
 import type { Clock } from '../../../../../../src/lib/clock.ts';
 import { SkeinError } from '../../../../../../src/lib/errors.ts';
+import type { GrpcClient } from '../../../plugins/grpc.ts';
+import type { CallOptions } from '../../../plugins/grpc-call.ts';
+import { Code, hasStatus } from '../../../plugins/grpc-error.ts';
 import { ContentFiles } from '../../content-files.ts';
 import type { Cri } from '../cri.ts';
 import { CRI_NAMESPACE } from '../cri.ts';
@@ -34,19 +36,19 @@ export const scopeOf = (signal: AbortSignal): Scope => ({ signal, headers: CRI_N
 export const ignoring =
   (code: Code) =>
   (error: unknown): undefined => {
-    if (!(error instanceof ConnectError) || error.code !== code) throw error;
+    if (!hasStatus(error, code)) throw error;
   };
 
-/** The methods reject with ConnectErrors, so run them within `call`. */
+/** The methods reject with GrpcErrors, so run them within `call`. */
 export class NativeApi {
   readonly cri: Cri;
   readonly clock: Clock;
-  readonly content: Client<typeof Content>;
-  readonly diff: Client<typeof Diff>;
-  readonly images: Client<typeof Images>;
-  readonly introspection: Client<typeof Introspection>;
-  readonly leases: Client<typeof Leases>;
-  readonly snapshots: Client<typeof Snapshots>;
+  readonly content: GrpcClient<typeof Content>;
+  readonly diff: GrpcClient<typeof Diff>;
+  readonly images: GrpcClient<typeof Images>;
+  readonly introspection: GrpcClient<typeof Introspection>;
+  readonly leases: GrpcClient<typeof Leases>;
+  readonly snapshots: GrpcClient<typeof Snapshots>;
 
   constructor(cri: Cri, clock: Clock) {
     this.cri = cri;

@@ -3,11 +3,11 @@
  * image's id. CRI learns of changed records through events, so each change waits until CRI shows it.
  */
 
-import { Code } from '@connectrpc/connect';
 import { sleep } from '../../../../../../src/lib/async.ts';
 import { backoffMs } from '../../../../../../src/lib/backoff.ts';
 import { SkeinError } from '../../../../../../src/lib/errors.ts';
 import type { StoredImage } from '../../../images/store.ts';
+import { Code } from '../../../plugins/grpc-error.ts';
 import type { Image as ImageRecord } from '../generated/images.generated.ts';
 import { fullName, type InspectedImage, inspectImage } from './cri-view.ts';
 import { ignoring, type NativeApi, scopeOf } from './native-api.ts';

@@ -1,8 +1,8 @@
 /** Applies an image's layers to snapshots, of which containerd makes the containers' file systems. */
 
 import { hash, randomUUID } from 'node:crypto';
-import { Code } from '@connectrpc/connect';
 import { SkeinError } from '../../../../../../src/lib/errors.ts';
+import { Code } from '../../../plugins/grpc-error.ts';
 import { ignoring, type Lease, type NativeApi } from './native-api.ts';
 import type { Target } from './records.ts';
 

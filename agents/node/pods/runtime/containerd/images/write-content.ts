@@ -1,7 +1,7 @@
 /** Writes blobs to containerd's content store. */
 
 import { createHash, randomUUID } from 'node:crypto';
-import { Code } from '@connectrpc/connect';
+import { Code } from '../../../plugins/grpc-error.ts';
 import { WriteAction } from '../generated/content.generated.ts';
 import { ignoring, type Lease, type NativeApi } from './native-api.ts';
 

@@ -1,9 +1,9 @@
 /** Runs an exec probe with ExecSync. A probe that ends quickly costs that one call. */
 
-import { Code, ConnectError } from '@connectrpc/connect';
 import { abortableWait, sleep } from '../../../../../../src/lib/async.ts';
 import { messageOf } from '../../../../../../src/lib/errors.ts';
 import { readProcessStat } from '../../../../../../src/lib/linux/process-stat.ts';
+import { Code, hasStatus } from '../../../plugins/grpc-error.ts';
 import { PROBE_SCORE_DELAY_MS } from '../../exec-limits.ts';
 import { signalTargetOf } from '../../exec-signal.ts';
 import { call } from '../cri.ts';
@@ -33,7 +33,7 @@ export function runProbe(
       return { exitCode, output: Buffer.concat([stdout, stderr]) };
     } catch (error) {
       if (signal.aborted) probe.kill();
-      if (ConnectError.from(error).code === Code.ResourceExhausted) return 'too-much-output';
+      if (hasStatus(error, Code.ResourceExhausted)) return 'too-much-output';
       const failure = startFailureIn(messageOf(error));
       if (failure === undefined) throw error;
       return { exitCode: CANNOT_RUN, output: Buffer.from(failure) };

@@ -1,5 +1,5 @@
-import { Code, ConnectError } from '@connectrpc/connect';
 import t from 'tap';
+import { Code, GrpcError } from '../../../../../../agents/node/pods/plugins/grpc-error.ts';
 import { isFinalError } from '../../../../../../agents/node/pods/volumes/csi/drivers.ts';
 import { decideExpansion } from '../../../../../../agents/node/pods/volumes/csi/expansion.ts';
 import {
@@ -101,11 +101,7 @@ t.test(
 );
 
 t.test("csi: an error is final only if it is the driver's own verdict", async (t) => {
-  const sent = (code: Code) => new ConnectError('', code, { 'grpc-status': String(code) });
-  const errors = [
-    sent(Code.Internal),
-    sent(Code.Aborted),
-    new ConnectError('EPIPE', Code.Internal),
-  ];
+  const sent = (code: Code) => new GrpcError(code, '', { isFromServer: true });
+  const errors = [sent(Code.Internal), sent(Code.Aborted), new GrpcError(Code.Internal, 'EPIPE')];
   t.same(errors.map(isFinalError), [true, false, false]);
 });
