@@ -4,7 +4,6 @@
  * output open, or while input waits for a command that has exited.
  */
 
-import type { Message } from '@bufbuild/protobuf';
 import { CRI_NAMESPACE, type Cri } from '../cri.ts';
 import { Tasks } from '../generated/tasks.generated.ts';
 
