@@ -19,7 +19,7 @@ const CALLS = {
   introspection: ['Plugins', 'Server'],
   leases: ['Create', 'Delete', 'AddResource', 'ListResources'],
   snapshots: ['Prepare', 'View', 'Commit', 'Stat', 'Usage'],
-  tasks: ['DeleteProcess'],
+  tasks: ['DeleteProcess', 'Wait'],
 };
 /** The fields to leave out. Their types are from further files. */
 const UNUSED_FIELDS = ['payloads', 'platforms', 'init_err', 'deprecations'];

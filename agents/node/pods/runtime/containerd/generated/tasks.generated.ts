@@ -7,7 +7,7 @@ import { file_mount } from "./mount.generated.ts";
 import { file_descriptor } from "./descriptor.generated.ts";
 import type { Message } from "@bufbuild/protobuf";
 export const file_tasks: GenFile = /*@__PURE__*/
-  fileDesc("Cgt0YXNrcy5wcm90bxIcY29udGFpbmVyZC5zZXJ2aWNlcy50YXNrcy52MSJtCg5EZWxldGVSZXNwb25zZRIKCgJpZBgBIAEoCRILCgNwaWQYAiABKA0SEwoLZXhpdF9zdGF0dXMYAyABKA0SLQoJZXhpdGVkX2F0GAQgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcCI9ChREZWxldGVQcm9jZXNzUmVxdWVzdBIUCgxjb250YWluZXJfaWQYASABKAkSDwoHZXhlY19pZBgCIAEoCTJ6CgVUYXNrcxJxCg1EZWxldGVQcm9jZXNzEjIuY29udGFpbmVyZC5zZXJ2aWNlcy50YXNrcy52MS5EZWxldGVQcm9jZXNzUmVxdWVzdBosLmNvbnRhaW5lcmQuc2VydmljZXMudGFza3MudjEuRGVsZXRlUmVzcG9uc2VCPlo8Z2l0aHViLmNvbS9jb250YWluZXJkL2NvbnRhaW5lcmQvYXBpL3NlcnZpY2VzL3Rhc2tzL3YxO3Rhc2tzYgZwcm90bzM", [file_google_protobuf_empty, file_mount, file_descriptor, file_google_protobuf_timestamp]);
+  fileDesc("Cgt0YXNrcy5wcm90bxIcY29udGFpbmVyZC5zZXJ2aWNlcy50YXNrcy52MSJtCg5EZWxldGVSZXNwb25zZRIKCgJpZBgBIAEoCRILCgNwaWQYAiABKA0SEwoLZXhpdF9zdGF0dXMYAyABKA0SLQoJZXhpdGVkX2F0GAQgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcCI9ChREZWxldGVQcm9jZXNzUmVxdWVzdBIUCgxjb250YWluZXJfaWQYASABKAkSDwoHZXhlY19pZBgCIAEoCSI0CgtXYWl0UmVxdWVzdBIUCgxjb250YWluZXJfaWQYASABKAkSDwoHZXhlY19pZBgCIAEoCSJSCgxXYWl0UmVzcG9uc2USEwoLZXhpdF9zdGF0dXMYASABKA0SLQoJZXhpdGVkX2F0GAIgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcDLZAQoFVGFza3MScQoNRGVsZXRlUHJvY2VzcxIyLmNvbnRhaW5lcmQuc2VydmljZXMudGFza3MudjEuRGVsZXRlUHJvY2Vzc1JlcXVlc3QaLC5jb250YWluZXJkLnNlcnZpY2VzLnRhc2tzLnYxLkRlbGV0ZVJlc3BvbnNlEl0KBFdhaXQSKS5jb250YWluZXJkLnNlcnZpY2VzLnRhc2tzLnYxLldhaXRSZXF1ZXN0GiouY29udGFpbmVyZC5zZXJ2aWNlcy50YXNrcy52MS5XYWl0UmVzcG9uc2VCPlo8Z2l0aHViLmNvbS9jb250YWluZXJkL2NvbnRhaW5lcmQvYXBpL3NlcnZpY2VzL3Rhc2tzL3YxO3Rhc2tzYgZwcm90bzM", [file_google_protobuf_empty, file_mount, file_descriptor, file_google_protobuf_timestamp]);
 export type DeleteResponse = Message<"containerd.services.tasks.v1.DeleteResponse"> & {
   id: string;
   pid: number;
@@ -22,11 +22,28 @@ export type DeleteProcessRequest = Message<"containerd.services.tasks.v1.DeleteP
 };
 export const DeleteProcessRequestSchema: GenMessage<DeleteProcessRequest> = /*@__PURE__*/
   messageDesc(file_tasks, 1);
+export type WaitRequest = Message<"containerd.services.tasks.v1.WaitRequest"> & {
+  containerId: string;
+  execId: string;
+};
+export const WaitRequestSchema: GenMessage<WaitRequest> = /*@__PURE__*/
+  messageDesc(file_tasks, 2);
+export type WaitResponse = Message<"containerd.services.tasks.v1.WaitResponse"> & {
+  exitStatus: number;
+  exitedAt?: Timestamp | undefined;
+};
+export const WaitResponseSchema: GenMessage<WaitResponse> = /*@__PURE__*/
+  messageDesc(file_tasks, 3);
 export const Tasks: GenService<{
   deleteProcess: {
     methodKind: "unary";
     input: typeof DeleteProcessRequestSchema;
     output: typeof DeleteResponseSchema;
+  },
+  wait: {
+    methodKind: "unary";
+    input: typeof WaitRequestSchema;
+    output: typeof WaitResponseSchema;
   },
 }> = /*@__PURE__*/
   serviceDesc(file_tasks, 0);

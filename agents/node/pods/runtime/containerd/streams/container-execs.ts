@@ -18,7 +18,7 @@ type Starting = {
   readonly exit: Promise<unknown>;
 };
 
-/** A command that starts or dies is polled with exponential backoff, for about half a minute. */
+/** A command that starts is polled with exponential backoff, for about half a minute. */
 const POLLS_MAX = 120;
 const POLL_BACKOFF = { initialMs: 10, maxMs: 250 };
 
@@ -27,6 +27,7 @@ export class ContainerExecs {
   readonly cancellations = new KeyedMutex();
   readonly #clock: Clock;
   readonly #starts = new KeyedMutex();
+  readonly #starting = new Set<string>();
   /** The running probes, with the ids of their containers. */
   readonly #probes = new Map<object, string>();
   readonly #claimed = new Set<string>();
@@ -45,16 +46,16 @@ export class ContainerExecs {
     return [...this.#probes].flatMap(([probe, container]) => (container === id ? [probe] : []));
   }
 
-  countRunning(probes: readonly object[]): number {
+  isSessionStarting(id: string): boolean {
+    return this.#starting.has(id);
+  }
+
+  #countRunning(probes: readonly object[]): number {
     return probes.filter((probe) => this.#probes.has(probe)).length;
   }
 
-  isClaimed({ execId }: ExecRecord): boolean {
-    return this.#claimed.has(execId);
-  }
-
   async unclaimedIn(bundle: string): Promise<ExecRecord[]> {
-    return (await execRecordsIn(bundle)).filter((record) => !this.isClaimed(record));
+    return (await execRecordsIn(bundle)).filter(({ execId }) => !this.#claimed.has(execId));
   }
 
   /**
@@ -67,7 +68,12 @@ export class ContainerExecs {
     signal: AbortSignal,
   ): Promise<{ command: T; record: Promise<ExecRecord | undefined> }> {
     if (bundle === undefined) return { command: await start(), record: Promise.resolve(undefined) };
-    const release = await this.#starts.take(id, signal);
+    const unlock = await this.#starts.take(id, signal);
+    this.#starting.add(id);
+    const release = () => {
+      this.#starting.delete(id);
+      unlock();
+    };
     try {
       const known = new Set((await execRecordsIn(bundle)).map(({ execId }) => execId));
       const command = await start();
@@ -101,7 +107,7 @@ export class ContainerExecs {
     const result = await this.poll(async () => {
       // These are read before the execs, which may change meanwhile.
       const { hasAnswered } = command;
-      const cleared = [...suspects].filter(([, probes]) => this.countRunning(probes) === 0);
+      const cleared = [...suspects].filter(([, probes]) => this.#countRunning(probes) === 0);
       const before = this.probesIn(id);
       const unclaimed = await this.unclaimedIn(bundle);
       const probes = [...new Set([...before, ...this.probesIn(id)])];

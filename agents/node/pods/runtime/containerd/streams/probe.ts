@@ -7,7 +7,6 @@ import { Code, hasStatus } from '../../../plugins/grpc-error.ts';
 import { PROBE_SCORE_DELAY_MS } from '../../exec-limits.ts';
 import { signalTargetOf } from '../../exec-signal.ts';
 import { call } from '../cri.ts';
-import type { ExecRecord } from './exec-records.ts';
 import { type ExecComponents, type ExecTarget, execTarget } from './exec-target.ts';
 import { CANNOT_RUN, startFailureIn } from './exit-status.ts';
 
@@ -19,6 +18,10 @@ export type ProbeResult =
 const CHECK_MS = 500;
 /** The longest wait for containerd's answer about a container, and for other cancellations. */
 const WAIT_MS = 30_000;
+/** The exit code after SIGKILL. */
+const KILLED = 137;
+
+const taskCalls = () => import('./task-calls.ts');
 
 /** On abort it rejects at once, and kills the command with its children. */
 export function runProbe(
@@ -73,7 +76,7 @@ class Probe {
 
   kill(): void {
     this.#killing ??= this.#kill()
-      // Other cancellations have taken too long. containerd still kills the command itself.
+      // The command was not found in time. containerd still kills the command itself.
       .catch(() => {})
       .then(() => this.#cancel.abort());
   }
@@ -82,43 +85,48 @@ class Probe {
     const { execs } = this.#components;
     const bundle = (await this.#inspect())?.bundle;
     if (bundle === undefined) return;
-    // A call that is cancelled while the command starts may leave the command running.
-    await execs.poll(async () => {
-      const { length } = await execs.unclaimedIn(bundle);
-      return this.#hasAnswer || length >= execs.probesIn(this.#id).length || undefined;
-    });
     const release = await execs.cancellations.take(this.#id, AbortSignal.timeout(WAIT_MS));
     await this.#cancelWithChildren(bundle).finally(release);
   }
 
   /**
-   * At the cancellation containerd kills the command, but not its children. The exec that disappears
-   * then was this probe's, unless another probe has just ended. Its process group is killed too.
+   * At the cancellation containerd kills the command, but not its children. So the exec that then
+   * ends by SIGKILL was this probe's, and its process group is killed too.
    */
   async #cancelWithChildren(bundle: string): Promise<void> {
-    const { execs } = this.#components;
-    await this.#deleteExited(bundle);
-    const others = execs.probesIn(this.#id).filter((probe) => probe !== this);
-    const targets = new Map<ExecRecord, number>();
-    for (const record of await execs.unclaimedIn(bundle)) {
-      const target = await signalTargetOf(record.pid, this.#id);
-      if (target !== undefined) targets.set(record, target);
-    }
-    if (this.#hasAnswer || targets.size === 0) return;
-    this.#cancel.abort();
-    let gone = 0;
-    await execs.poll(async () => {
-      // The answer of a probe follows the end of its exec, so `gone` is that of the last poll.
-      if (gone > others.length - execs.countRunning(others)) return true;
-      for (const [record, target] of targets) {
-        if (execs.isClaimed(record)) targets.delete(record);
-        if (!targets.has(record) || (await readProcessStat(record.pid))) continue;
-        if (target < 0) killGroup(target);
-        targets.delete(record);
-        gone++;
-      }
-      return targets.size === 0 || undefined;
+    const { cri, execs } = this.#components;
+    const { waitForExec } = await taskCalls();
+    const targets = (await execs.poll(() => this.#targetsOnceStarted(bundle))) ?? [];
+    if (this.#hasAnswer) return;
+    const found = new AbortController();
+    const deaths = [...targets].map(async ([execId, target]) => {
+      const code = await waitForExec(cri, { containerId: this.#id, execId }, found.signal);
+      if (code !== KILLED) return;
+      if (target < 0) killGroup(target);
+      found.abort();
     });
+    const settled = Promise.allSettled(deaths);
+    // A round trip, so that the waits reach containerd before it deletes the exec.
+    await cri.runtime.version({}, { timeoutMs: WAIT_MS });
+    if (this.#hasAnswer) found.abort();
+    this.#cancel.abort();
+    await settled;
+  }
+
+  /**
+   * The signal targets of the running, unclaimed execs, by exec ID. Undefined while this probe's
+   * may be missing: a call that is cancelled during the start can leave the command running.
+   */
+  async #targetsOnceStarted(bundle: string): Promise<Map<string, number> | undefined> {
+    const { execs } = this.#components;
+    const calls = () => execs.probesIn(this.#id).length + Number(execs.isSessionStarting(this.#id));
+    const callsBefore = calls();
+    const targets = new Map<string, number>();
+    for (const { execId, pid } of await execs.unclaimedIn(bundle)) {
+      const target = await signalTargetOf(pid, this.#id);
+      if (target !== undefined) targets.set(execId, target);
+    }
+    return this.#hasAnswer || targets.size >= Math.max(callsBefore, calls()) ? targets : undefined;
   }
 
   async #watch(): Promise<void> {
@@ -134,7 +142,7 @@ class Probe {
     const { cri, execs } = this.#components;
     for (const { execId, pid } of await execs.unclaimedIn(bundle)) {
       if (await readProcessStat(pid)) continue;
-      const { deleteExec } = await import('./delete-exec.ts');
+      const { deleteExec } = await taskCalls();
       await deleteExec(cri, this.#id, execId);
     }
   }

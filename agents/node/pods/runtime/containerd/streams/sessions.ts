@@ -13,11 +13,11 @@ import type { ExecResult } from '../../../ports.ts';
 import { HANG_UP_MS } from '../../exec-limits.ts';
 import { signalCommand } from '../../exec-signal.ts';
 import { call } from '../cri.ts';
-import { deleteExec } from './delete-exec.ts';
 import type { ExecRecord } from './exec-records.ts';
 import { type ExecComponents, execTarget } from './exec-target.ts';
 import { CANNOT_RUN, startFailureIn } from './exit-status.ts';
 import { RemoteCommand, type StreamChoice } from './remote-command.ts';
+import { deleteExec } from './task-calls.ts';
 
 type Request<Options> = { readonly id: string; readonly options: Options };
 
