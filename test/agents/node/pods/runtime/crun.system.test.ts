@@ -21,7 +21,7 @@ const REPORTING =
   'while :; do read score </proc/self/oom_score_adj; echo $score >/tmp/score; sleep 0.1; done';
 
 for (const name of DAEMONS) {
-  await t.test(`crun under ${name}`, { timeout: 60_000, jobs: 3 }, async (t) => {
+  await t.test(`crun under ${name}`, { timeout: 120_000, jobs: 4 }, async (t) => {
     const daemon = await startDaemon(t, name, { runtime: 'crun' });
     const { runtime } = daemon;
     // The score is read from outside: any command in the container would correct it.

@@ -15,6 +15,7 @@ type Place = { readonly id: string; readonly bundle: string };
 type Starting = {
   /** True once containerd has sent anything, which it does only after the command's start. */
   readonly hasAnswered: boolean;
+  readonly hasEnded: boolean;
   readonly exit: Promise<unknown>;
 };
 
@@ -112,7 +113,7 @@ export class ContainerExecs {
       const unclaimed = await this.unclaimedIn(bundle);
       const probes = [...new Set([...before, ...this.probesIn(id)])];
       const fresh = unclaimed.filter(({ execId }) => !known.has(execId));
-      if (fresh.length === 0 && hasAnswered) return { record: undefined };
+      if (command.hasEnded || (fresh.length === 0 && hasAnswered)) return { record: undefined };
       if (fresh.length === 1 && unclaimed.length > probes.length) return { record: fresh[0] };
       for (const record of fresh) {
         if (cleared.some(([execId]) => execId === record.execId)) return { record };
