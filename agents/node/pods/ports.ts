@@ -312,6 +312,8 @@ export type RuntimeInfo = {
 export interface ContainerRuntime {
   readonly name: RuntimeName;
   info(signal: AbortSignal): Promise<RuntimeInfo>;
+  /** The daemon's process, for its usage statistics. Undefined if it is not known. */
+  daemonPid?(signal: AbortSignal): Promise<number | undefined>;
   /** Builds the pause image locally if it is missing. */
   ensureSandboxImage(image: string, signal: AbortSignal): Promise<void>;
   /**

@@ -33,7 +33,7 @@ import {
 import { findVolumes } from './persistent-volumes.ts';
 
 export type DetailsDeps = {
-  readonly runtime: Pick<ContainerRuntime, 'list' | 'inspect' | 'info' | 'images'>;
+  readonly runtime: Pick<ContainerRuntime, 'list' | 'inspect' | 'info' | 'images' | 'daemonPid'>;
   readonly clock: Clock;
   /** Default: counted on this machine. */
   readonly diskUsage?: DiskUsage;
@@ -61,7 +61,6 @@ type Volume = { readonly name: string; readonly path: string; readonly onDisk: b
 
 const FRESH_MS = 10_000;
 const ROUND_DEADLINE_MS = 5_000;
-const DOCKER_PID_FILE = '/var/run/docker.pid';
 
 export class DetailsCollector {
   readonly #deps: DetailsDeps;
@@ -204,7 +203,7 @@ export class DetailsCollector {
     const proc = (file: string) => kernelTextOrNone(`/proc/${file}`);
     const [info, images] = await Promise.all([runtime.info(signal), runtime.images(signal)]);
     const bootedAtMs = bootTimeMs(proc('stat'));
-    const runtimePid = kernelTextOrNone(DOCKER_PID_FILE).trim();
+    const runtimePid = await runtime.daemonPid?.(signal);
     const processes = { kubelet: 'self', ...(runtimePid ? { runtime: runtimePid } : {}) };
     const system = Object.entries(processes).map(([name, pid]) => {
       return { name, ...processOf(proc(`${pid}/stat`), bootedAtMs) };

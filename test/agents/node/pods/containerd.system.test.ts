@@ -1,5 +1,6 @@
 /** The pod agent on a real containerd. */
 
+import { readFile } from 'node:fs/promises';
 import t from 'tap';
 import type { Pod } from '../../../../agents/common/kinds.ts';
 import { ContainerdRuntime } from '../../../../agents/node/pods/runtime/containerd/containerd-runtime.ts';
@@ -46,6 +47,10 @@ t.test(
     t.equal(node.agent.runtimeProblem(), undefined);
   },
 );
+
+t.test("usage: containerd's own process is found", async (t) => {
+  t.equal(await readFile(`/proc/${await runtime.daemonPid(signal)}/comm`, 'utf8'), 'containerd\n');
+});
 
 t.test('pods: a container gets the stop signal of its lifecycle', async (t) => {
   const script = 'trap "exit 7" USR1; trap "exit 8" TERM; echo set; sleep 1000 & wait';

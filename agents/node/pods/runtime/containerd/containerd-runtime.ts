@@ -48,6 +48,7 @@ import {
   sandboxSummary,
 } from './cri-status.ts';
 import { readDaemon, readInfo, supportedVersion } from './daemon.ts';
+import { daemonPid } from './daemon-pid.ts';
 import { CriStreams } from './streams/cri-streams.ts';
 
 /** Exists while SELinux is enforcing or permissive. */
@@ -82,6 +83,10 @@ export class ContainerdRuntime implements ContainerRuntime {
 
   info(signal: AbortSignal): Promise<RuntimeInfo> {
     return readInfo(this.cri, signal);
+  }
+
+  daemonPid(signal: AbortSignal): Promise<number | undefined> {
+    return call('finding containerd', signal, () => daemonPid(this.cri, signal));
   }
 
   async ensureSandboxImage(image: string, signal: AbortSignal): Promise<void> {

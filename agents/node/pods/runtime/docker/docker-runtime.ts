@@ -1,5 +1,6 @@
 /** The container runtime port on Docker's API. */
 
+import { readFile } from 'node:fs/promises';
 import { inspect } from 'node:util';
 import type Docker from 'dockerode';
 import type {
@@ -72,6 +73,7 @@ const EVENTS_RETRY = { initialMs: 200, maxMs: 5_000 };
 const PROBE_CONNECTIONS_MAX = 4;
 /** For the removal of a sandbox that did not start. */
 const DISCARD_MS = 30_000;
+const PID_FILE = '/var/run/docker.pid';
 /** Exists while SELinux is enforcing or permissive. */
 const SELINUX_MODE = '/sys/fs/selinux/enforce';
 
@@ -137,6 +139,10 @@ export class DockerRuntime implements ContainerRuntime {
       hasProxy: Boolean(info.HttpsProxy),
       hasMirrors: Boolean(info.RegistryConfig?.Mirrors?.length),
     };
+  }
+
+  async daemonPid(): Promise<number | undefined> {
+    return Number(await readFile(PID_FILE, 'utf8').catch(() => '')) || undefined;
   }
 
   async ensureSandboxImage(image: string, signal: AbortSignal): Promise<void> {

@@ -3,7 +3,8 @@
 import { readFile, readlink } from 'node:fs/promises';
 import { resolve } from 'node:path';
 import { runCommand } from '../../../../../../src/lib/linux/command.ts';
-import { type NativeApi, scopeOf } from './native-api.ts';
+import { daemonPid } from '../daemon-pid.ts';
+import type { NativeApi } from './native-api.ts';
 
 const DUMP_DEADLINE_MS = 10_000;
 
@@ -12,10 +13,8 @@ const DUMP_DEADLINE_MS = 10_000;
  * that program cannot be run, as when containerd is in another PID namespace.
  */
 export async function dumpSandboxImage(api: NativeApi, signal: AbortSignal): Promise<string> {
-  const { pid, pidns } = await api.introspection.server({}, scopeOf(signal));
-  if ((await readlink('/proc/self/ns/pid')) !== `pid:[${pidns}]`) {
-    throw new Error('containerd runs in another PID namespace');
-  }
+  const pid = await daemonPid(api.cri, signal);
+  if (pid === undefined) throw new Error('containerd runs in another PID namespace');
   const file = configFileIn((await readFile(`/proc/${pid}/cmdline`, 'utf8')).split('\0'));
   const flags = file ? ['--config', resolve(await readlink(`/proc/${pid}/cwd`), file)] : [];
   const limits = { deadlineMs: DUMP_DEADLINE_MS, signal };
