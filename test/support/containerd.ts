@@ -168,6 +168,11 @@ state = "${at('state')}"
   async importBusybox(name: string): Promise<void> {
     const { archive } = await layeredImage(name, [await busyboxTar(TEST_APPLETS)]);
     await this.ctr(['images', 'import', '-'], archive);
+    await this.#withCri(({ images }) =>
+      until(`CRI shows ${name}`, START_DEADLINE_MS, async () =>
+        Boolean((await images.imageStatus({ image: { image: name } })).image),
+      ),
+    );
   }
 
   async restart(meanwhile?: () => Promise<void>): Promise<void> {

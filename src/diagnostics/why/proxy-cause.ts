@@ -22,7 +22,8 @@ export const ALL_NODES: ObjectRef = refTo('Node', undefined, '');
 const AFFECTED_MAX = 10;
 const RECOVERED = 'ProxyRecovered';
 /** The runtime may know the proxy under another name, and reports its failure in the words of Go. */
-const DOCKER_WORDS = /Docker's proxy |proxyconnect tcp|Proxy Authentication Required/;
+const RUNTIME_WORDS =
+  /(?:Docker|containerd)'s proxy |proxyconnect tcp|Proxy Authentication Required/;
 /** Any other answer of a proxy, such as 403 for a forbidden server, shows that the proxy works. */
 const WORTH_A_PROBE =
   /the proxy \S+(?: on the way to \S+)? (?:cannot be reached|is not trusted|gave no|answered 407)/;
@@ -141,7 +142,7 @@ function faultBlamedBy(
 ): ProxyFault | undefined {
   const named = [...text.matchAll(/proxy (\S+:\d+)/g)].map(([, name]) => name);
   return faults.find(
-    (fault) => countsFor(fault, node) && (named.includes(fault.proxy) || DOCKER_WORDS.test(text)),
+    (fault) => countsFor(fault, node) && (named.includes(fault.proxy) || RUNTIME_WORDS.test(text)),
   );
 }
 

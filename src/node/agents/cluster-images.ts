@@ -140,7 +140,7 @@ export class ClusterImages implements NodeImages {
   start(): void {
     const { mesh, clock } = this.#components;
     mesh.serve(FIND.replica.method, async (body, _from, signal) => {
-      return (await this.nodes.offer(nameIn(body), signal)) ?? null;
+      return (await this.nodes.offerToPeer(nameIn(body), signal)) ?? null;
     });
     mesh.serve(LIST, (_body, _from, signal) => this.#own(signal));
     mesh.serve(REMOVE, (body, _from, signal) => this.#remove(nameIn(body), signal));

@@ -23,7 +23,7 @@ export type WorkerImagesComponents = {
   readonly clock: Clock;
   readonly gateway: Pick<Gateway, 'workerOf' | 'podsOf'>;
   readonly images: Pick<ClusterImages, 'imageStore' | 'spreading'> & {
-    readonly nodes: Pick<ClusterImages['nodes'], 'offer' | 'own'>;
+    readonly nodes: Pick<ClusterImages['nodes'], 'offerToPeer' | 'own'>;
   };
 };
 
@@ -38,7 +38,7 @@ export function serveWorkerImages(components: WorkerImagesComponents): void {
     // not wait for workers.
     const variant = CARRIED_TAG.test(name) ? platformTag(name, 'amd64') : undefined;
     for (const one of variant === undefined ? [name] : [name, variant]) {
-      const offer = await images.nodes.offer(one, signal);
+      const offer = await images.nodes.offerToPeer(one, signal);
       if (offer && mayRead(offer.names)) return offer;
     }
     return null;

@@ -93,7 +93,7 @@ const PULLS_MAX = 3;
 const REGISTRIES_MAX = 256;
 
 export type ImagesDeps = {
-  readonly runtime: Pick<ContainerRuntime, 'image' | 'pull' | 'info'>;
+  readonly runtime: Pick<ContainerRuntime, 'name' | 'image' | 'pull' | 'info'>;
   readonly keyring: Keyring;
   /** Images of other nodes; undefined: this node asks registries only. */
   readonly nodes?: PeerImages;

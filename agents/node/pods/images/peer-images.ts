@@ -169,7 +169,20 @@ export class PeerImages {
   /** This node's offer for a name or id, if it has the image. */
   async offer(name: string, signal: AbortSignal): Promise<Omit<Offer, 'node'> | undefined> {
     const image = await this.#find(name, signal);
-    if (image === undefined) return undefined;
+    return image && this.#offerOf(image, name, signal);
+  }
+
+  /** As `offer`, but none if this node cannot serve the image: a peer would wait for it in vain. */
+  async offerToPeer(name: string, signal: AbortSignal): Promise<Omit<Offer, 'node'> | undefined> {
+    const image = await this.#find(name, signal);
+    return image && !image.lacksLayers ? this.#offerOf(image, name, signal) : undefined;
+  }
+
+  async #offerOf(
+    image: ImageContent,
+    name: string,
+    signal: AbortSignal,
+  ): Promise<Omit<Offer, 'node'>> {
     const { configId: id, sizeBytes, taggedMs, architecture } = image;
     const nowMs = this.#deps.clock.nowMs();
     const sinceMs = (await this.#times.since(name, id, nowMs)) ?? taggedMs;

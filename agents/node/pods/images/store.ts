@@ -29,6 +29,8 @@ export type ImageContent = StoredImage &
     readonly layers: readonly string[];
     /** Wall time at which it got its latest name here; 0 when the runtime does not know. */
     readonly taggedMs: number;
+    /** True if the runtime has kept no file of some layer, and so cannot serve peers. Default false. */
+    readonly lacksLayers?: boolean;
   };
 
 export type ExportedFiles = {

@@ -25,3 +25,11 @@ export type RuntimeOptions = {
 
 /** As a kubelet's: 5 files of 10 MiB for each container. */
 export const LOG_ROTATION: LogRotation = { fileMib: 10, files: 5 };
+
+/**
+ * Docker times out by itself after about 15 s without a connection. Its first progress line needs
+ * three or more requests, each of which may take seconds on a slow link.
+ */
+export const REGISTRY_ANSWER_MS = 60_000;
+/** A pull without progress for this long is aborted. */
+export const PULL_STALL_MS = 120_000;

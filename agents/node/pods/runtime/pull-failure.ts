@@ -1,19 +1,29 @@
 /**
- * Reads the message of a pull that Docker has failed, so that the rule for all outside servers can
- * tell an outage from a refusal. Docker's stores and versions word the same failure differently.
- * Pure.
+ * Reads the message of a pull that the runtime has failed, so that the rule for all outside servers
+ * can tell an outage from a refusal. Docker's stores and versions word the same failure differently.
+ * containerd words it like Docker's containerd store. Pure.
  */
 
 import { http } from '../../../../src/lib/node-http.ts';
+import { directMatcherOf, entriesOf } from '../../../../src/lib/outbound/no-proxy.ts';
 import { OutboundError, verdictOf } from '../../../../src/lib/outbound/outbound-error.ts';
+import {
+  hostPortOf,
+  type ProxySettings,
+  parseProxy,
+  proxyName,
+} from '../../../../src/lib/outbound/proxy-settings.ts';
 import { reasonIn } from '../../../../src/lib/outbound/server-reason.ts';
+import { parseImageName } from '../../../../src/resources/core/pod/image-name.ts';
 import { canProvoke, outcomeOfError } from '../images/attempts.ts';
+import { isRegistryUnreachable } from '../images/unreachable.ts';
 import type { PullOutcome } from '../ports.ts';
-import { isRegistryUnreachable } from './docker/docker-errors.ts';
 
 export type FailedPull = {
   readonly message: string;
-  /** The `host:port` of the proxy through which Docker reaches the registry, if any. */
+  /** The runtime's name in messages. Default Docker. */
+  readonly runtime?: string;
+  /** The `host:port` of the proxy through which the runtime reaches the registry, if any. */
   readonly proxy: string | undefined;
   /** True if the registry has sent the manifest, and so has accepted the credentials. */
   readonly answered: boolean;
@@ -67,7 +77,7 @@ export function hasNamedPage(message: string): boolean {
  * Otherwise a refusal in unknown words would let a pod use an image without its credentials.
  */
 export function outcomeOfFailedPull(pull: FailedPull): Exclude<PullOutcome, { kind: 'pulled' }> {
-  const { proxy, answered } = pull;
+  const { proxy, answered, runtime = 'Docker' } = pull;
   const pageAt = pull.message.search(PAGE);
   const words = pageAt < 0 ? pull.message : pull.message.slice(0, pageAt);
   const page =
@@ -75,7 +85,7 @@ export function outcomeOfFailedPull(pull: FailedPull): Exclude<PullOutcome, { ki
       ? ''
       : `the web page "${reasonIn(pull.message.slice(pageAt).replace(/^[^<]*/, ''))}"`;
   const said = printable(words.replace(/invalid character '<'[^"]*"$/, '') + page);
-  const message = proxy === undefined ? said : `${said} (through Docker's proxy ${proxy})`;
+  const message = said + viaProxy(runtime, proxy);
   const refused = { kind: 'refused', message: said } as const;
   if (UNAUTHORIZED.test(words) || NO_PLATFORM.test(words)) return refused;
   if (RATE_LIMITED.test(words))
@@ -86,7 +96,7 @@ export function outcomeOfFailedPull(pull: FailedPull): Exclude<PullOutcome, { ki
   }
   const isDenied = DENIED.test(words) && !/^unknown: failed to /.test(words);
   const ofProxy = isDenied || proxy === undefined ? undefined : errorOfProxy(said, proxy);
-  if (ofProxy) return { ...outcomeOfError(ofProxy), message: `Docker: ${ofProxy.message}` };
+  if (ofProxy) return { ...outcomeOfError(ofProxy), message: `${runtime}: ${ofProxy.message}` };
   if (!isDenied && isRegistryUnreachable(words)) return { kind: 'unreachable', message, answered };
   const status = Number(STATUS.exec(words)?.[1] ?? (isDenied ? 403 : 0));
   if (status === 0 && !answered && !NO_ANSWER.test(words) && !UNAVAILABLE.test(words))
@@ -99,7 +109,27 @@ export function outcomeOfFailedPull(pull: FailedPull): Exclude<PullOutcome, { ki
   return { kind: 'unreachable', message, answered: true, ...(mayBeProvoked && { mayBeProvoked }) };
 }
 
-/** The failure of Docker's proxy, if the message shows one. */
+/** The `host:port` of the proxy that a runtime with these settings uses for an image's registry. */
+export function proxyOfPull(
+  name: string,
+  { httpsProxy, noProxy }: Pick<ProxySettings, 'httpsProxy' | 'noProxy'> = {},
+): string | undefined {
+  try {
+    const registry = hostPortOf(new URL(`https://${parseImageName(name)?.registry}`));
+    if (!httpsProxy || directMatcherOf(entriesOf(noProxy))(registry)) return undefined;
+    return proxyName(parseProxy(httpsProxy));
+  } catch {
+    // The runtime's own message tells of a setting or a port that is invalid.
+    return undefined;
+  }
+}
+
+/** The end of a message about a pull through the runtime's proxy; empty without a proxy. */
+export function viaProxy(runtime: string, proxy: string | undefined): string {
+  return proxy === undefined ? '' : ` (through ${runtime}'s proxy ${proxy})`;
+}
+
+/** The failure of the runtime's proxy, if the message shows one. */
 function errorOfProxy(message: string, proxy: string): OutboundError | undefined {
   const server = /.*(?:Get|Head|Post) "https?:\/\/([^/"]*)/.exec(message)?.[1];
   const place = { hop: 'proxy', proxy, server } as const;

@@ -1,7 +1,7 @@
 /** Explains a container whose image is not on its node. */
 
 import { taggedName } from '../../../../agents/node/pods/images/names.ts';
-import { isRegistryUnreachable } from '../../../../agents/node/pods/runtime/docker/docker-errors.ts';
+import { isRegistryUnreachable } from '../../../../agents/node/pods/images/unreachable.ts';
 import type { Remedy } from '../../../contracts/diagnostics.ts';
 import { nearMiss } from '../../../lib/near-miss.ts';
 import { parseImageName } from '../../../resources/core/pod/image-name.ts';
@@ -11,12 +11,12 @@ import { lookUp } from '../common/lookups.ts';
 import { type ContainerCase, excerpt, lastEvent } from './pod-case.ts';
 import { changeContainer, changeSpec } from './remedies.ts';
 
-/** Registries and Docker report the cause of a failed pull only as text. */
+/** Registries and runtimes report the cause of a failed pull only as text. */
 const NO_ANSWER =
   /did not answer|made no progress|\bE(NOTFOUND|CONN|AI_AGAIN|TIMEDOUT|[A-Z]+UNREACH)/;
 /** The outbound client's words for a silent hop, and for any failure of the proxy itself. */
 const NO_WAY = /cannot be reached: /;
-const OF_PROXY = /(?<!through )the proxy \S+:\d|Docker's proxy/;
+const OF_PROXY = /(?<!through )the proxy \S+:\d|(?:Docker|containerd)'s proxy/;
 /** The start of the outbound client's message about a call through a proxy. */
 const THROUGH_PROXY = /\S+ \(through the proxy |the proxy \S+ on the way to /;
 const PROXIED_CHARACTERS_MAX = 400;
@@ -34,7 +34,7 @@ const OTHER_FAILURES: readonly (readonly [RegExp, reason: string, text: string, 
       /x509|certificate|HTTP response to HTTPS/,
       'RegistryNotTrusted',
       'is in a registry whose TLS the node does not trust',
-      "Name the registry's CA in the node's registries.yaml, or add the CA of a proxy that inspects TLS to the machine's CAs and restart Docker",
+      "Name the registry's CA in the node's registries.yaml, or add the CA of a proxy that inspects TLS to the machine's CAs and restart the container runtime",
     ],
     [
       /toomanyrequests|\b429\b/i,
@@ -107,13 +107,13 @@ export function explainImage(of: ContainerCase): Finding | undefined {
 }
 
 /**
- * Docker names the cause at the end of its message. But a call through a proxy begins with the hop
- * that has failed, and is followed by Docker's attempt without the proxy, which explains nothing.
+ * A runtime names the cause at the end of its message. But a call through a proxy begins with the hop
+ * that has failed, and is followed by the runtime's attempt without the proxy, which explains nothing.
  */
 function quote(answer: string): string {
   const start = answer.search(THROUGH_PROXY);
   if (start < 0) return excerpt(answer);
-  const [proxied = ''] = answer.slice(start).split("; Docker's own attempt: ");
+  const [proxied = ''] = answer.slice(start).split(/; (?:Docker|containerd)'s own attempt: /);
   return proxied.slice(0, PROXIED_CHARACTERS_MAX).replace(/[\s\p{Cc}]+/gu, ' ');
 }
 

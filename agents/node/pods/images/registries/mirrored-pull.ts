@@ -22,7 +22,7 @@ import { parseRegistries, type Registries } from './registries-file.ts';
 import { startRelay } from './relay.ts';
 
 export type MirrorDeps = {
-  readonly runtime: Pick<ContainerRuntime, 'pull' | 'info'>;
+  readonly runtime: Pick<ContainerRuntime, 'name' | 'pull' | 'info'>;
   readonly store: Pick<ImageStore, 'find' | 'rename'>;
   readonly clock: Clock;
   /** The path of `registries.yaml`, which may be absent. */
@@ -73,7 +73,7 @@ export async function pullMirrored(
 }
 
 /**
- * Docker pulls from the image's own registry. If Skein has a proxy for that registry, the relay is
+ * The runtime pulls from the image's own registry. If Skein has a proxy for that registry, the relay is
  * a second way there. The way that is more likely to work goes first, and the other one is tried
  * after an outage.
  */
@@ -82,23 +82,24 @@ async function pullDefault(pull: Pull, endpoint: Endpoint): Promise<PullOutcome>
   const once = (auth: RegistryAuth | undefined) =>
     runtime.pull(pullName(name), auth, signal, onProgress);
   if (proxyFor(endpoint.url) === undefined) return tryCredentials(endpoint.auths, once);
-  // Where a proxy is the way out, a firewall may answer Docker's direct attempt with a block page.
-  const byDocker = () =>
+  // Where a proxy is the way out, a firewall may answer the direct attempt with a block page.
+  const byRuntime = () =>
     tryCredentials(endpoint.auths, async (auth) => {
       const outcome = await once(auth);
       return outcome.kind === 'refused' && outcome.isPage
         ? { kind: 'unreachable', message: outcome.message, mayBeProvoked: true }
         : outcome;
     });
-  const bounds = { deadlineMs: INFO_MS, clock, what: "reading Docker's settings", signal };
+  const title = runtime.name === 'containerd' ? 'containerd' : 'Docker';
+  const bounds = { deadlineMs: INFO_MS, clock, what: `reading ${title}'s settings`, signal };
   const { hasProxy, hasMirrors } = await withDeadline((inner) => runtime.info(inner), bounds);
-  const isDockerFirst = hasProxy || (hasMirrors && image.registry === DEFAULT_REGISTRY);
-  const first = await (isDockerFirst ? byDocker() : pullRelayed(pull, endpoint));
+  const isRuntimeFirst = hasProxy || (hasMirrors && image.registry === DEFAULT_REGISTRY);
+  const first = await (isRuntimeFirst ? byRuntime() : pullRelayed(pull, endpoint));
   if (first.kind !== 'unreachable' || first.limited) return first;
-  const second = await (isDockerFirst ? pullRelayed(pull, endpoint) : byDocker());
+  const second = await (isRuntimeFirst ? pullRelayed(pull, endpoint) : byRuntime());
   if (second.kind !== 'unreachable') return second;
-  const [relayed, own] = isDockerFirst ? [second, first] : [first, second];
-  const message = `${relayed.message}; Docker's own attempt: ${own.message}`;
+  const [relayed, own] = isRuntimeFirst ? [second, first] : [first, second];
+  const message = `${relayed.message}; ${title}'s own attempt: ${own.message}`;
   return { kind: 'unreachable', message, answered: Boolean(first.answered || second.answered) };
 }
 
@@ -133,7 +134,7 @@ async function outcomeOf(
 }
 
 /**
- * Asks for the manifest before Docker does, whose message would name the relay and not the cause.
+ * Asks for the manifest before the runtime does, whose message would name the relay and not the cause.
  * Rejects with an OutboundError.
  */
 async function checkManifest({ image, signal }: Pull, client: EndpointClient): Promise<void> {

@@ -1,4 +1,4 @@
-/** A registry on loopback, where Docker accepts plain HTTP, that forwards one pull to an endpoint. */
+/** A registry on loopback, where runtimes accept plain HTTP, that forwards one pull to an endpoint. */
 
 import { hash, randomBytes } from 'node:crypto';
 import { once } from 'node:events';

@@ -1,6 +1,6 @@
 /** The images of containerd, as far as the runtime port needs them. */
 
-import { systemClock } from '../../../../../src/lib/clock.ts';
+import { type Clock, systemClock } from '../../../../../src/lib/clock.ts';
 import { messageOf } from '../../../../../src/lib/errors.ts';
 import { digestOfTag } from '../../images/names.ts';
 import type {
@@ -10,7 +10,7 @@ import type {
   PullProgress,
   RegistryAuth,
 } from '../../ports.ts';
-import type { RuntimeOptions } from '../options.ts';
+import { PULL_STALL_MS, REGISTRY_ANSWER_MS, type RuntimeOptions } from '../options.ts';
 import { type Cri, call } from './cri.ts';
 import { readDaemon } from './daemon.ts';
 import { dumpSandboxImage, missingImageIn } from './images/configured-sandbox.ts';
@@ -21,18 +21,19 @@ import {
   listImages,
   STAND_IN_NAME,
 } from './images/cri-view.ts';
-import { NativeApi } from './images/native-api.ts';
-import { nameImage, recordOf } from './images/records.ts';
+import type { NativeApi } from './images/native-api.ts';
 
 export class CriImages {
   readonly #cri: Cri;
-  readonly #api: NativeApi;
+  readonly #clock: Clock;
+  readonly #answerMs: number;
   /** The sandbox image that containerd has lacked at the latest failure of a sandbox. */
   #missing: string | undefined;
 
-  constructor(cri: Cri, { clock = systemClock }: RuntimeOptions) {
+  constructor(cri: Cri, options: RuntimeOptions) {
     this.#cri = cri;
-    this.#api = new NativeApi(cri, clock);
+    this.#clock = options.clock ?? systemClock;
+    this.#answerMs = options.registryAnswerMs ?? REGISTRY_ANSWER_MS;
   }
 
   /** Makes Skein's image `own`, and a stand-in for containerd's sandbox image, if they are absent. */
@@ -40,7 +41,7 @@ export class CriImages {
     return call('making the sandbox image', signal, async () => {
       if (!(await inspectImage(this.#cri, own, signal))) {
         const { makeBusyboxImage } = await import('./images/pause-images.ts');
-        await makeBusyboxImage(this.#api, own, signal);
+        await makeBusyboxImage(await this.#native(), own, signal);
       }
       const name = this.#missing ?? (await this.#configuredSandboxImage(signal));
       if (name !== undefined) await this.#provide(name, signal);
@@ -88,13 +89,14 @@ export class CriImages {
 
   async pull(
     name: string,
-    _auth: RegistryAuth | undefined,
+    auth: RegistryAuth | undefined,
     signal: AbortSignal,
-    _onProgress?: (progress: PullProgress) => void,
+    onProgress?: (progress: PullProgress) => void,
   ): Promise<PullOutcome> {
-    return this.#cri.images.pullImage({ image: { image: name } }, { signal }).then(
-      () => ({ kind: 'pulled' }),
-      (error: unknown) => ({ kind: 'unreachable', message: String(error) }),
+    const { pullImage } = await import('./images/cri-pull.ts');
+    const pull = { name, auth, onProgress, answerMs: this.#answerMs, stallMs: PULL_STALL_MS };
+    return call(`pulling image ${name}`, signal, async () =>
+      pullImage(await this.#native(), pull, signal),
     );
   }
 
@@ -102,18 +104,19 @@ export class CriImages {
   async #configuredSandboxImage(signal: AbortSignal): Promise<string | undefined> {
     const { settings } = await readDaemon(this.#cri, signal);
     if (settings.sandboxImage) return settings.sandboxImage;
-    return dumpSandboxImage(this.#api, signal).catch(() => void signal.throwIfAborted());
+    return dumpSandboxImage(this.#cri, signal).catch(() => void signal.throwIfAborted());
   }
 
   async #provide(name: string, signal: AbortSignal): Promise<void> {
     const image = await inspectImage(this.#cri, name, signal);
-    if (image === undefined) {
-      const { makeStandIn } = await import('./images/pause-images.ts');
-      return makeStandIn(this.#api, name, signal);
-    }
-    // containerd does not pin an image that it had before its settings named that image.
-    const target = image.isPinned ? undefined : (await recordOf(this.#api, name, signal))?.target;
-    if (target)
-      await nameImage(this.#api, { id: image.id, target, names: [name], isPinned: true }, signal);
+    if (image?.isPinned) return;
+    const { makeStandIn, pinImage } = await import('./images/pause-images.ts');
+    const api = await this.#native();
+    await (image ? pinImage(api, { id: image.id, name }, signal) : makeStandIn(api, name, signal));
+  }
+
+  async #native(): Promise<NativeApi> {
+    const { NativeApi } = await import('./images/native-api.ts');
+    return new NativeApi(this.#cri, this.#clock);
   }
 }

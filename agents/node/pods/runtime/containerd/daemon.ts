@@ -6,12 +6,14 @@ import { jsonOrUndefined } from '../../../../../src/lib/json-or-undefined.ts';
 import { CgroupDriver, type StatusResponse } from '../../plugins/generated/cri.generated.ts';
 import type { RuntimeInfo } from '../../ports.ts';
 import { type Cri, call, isUnimplemented } from './cri.ts';
+import { daemonProxy, hasMirrors, type RegistrySettings } from './daemon-process.ts';
 
 /** The fields of the CRI plugin's configuration that Skein uses. */
 export type CriSettings = {
   readonly containerdRootDir?: string;
   /** Only containerd 1.7 reports it. */
   readonly sandboxImage?: string;
+  readonly registry?: RegistrySettings;
   readonly cni?: {
     readonly binDir?: string;
     /** Since containerd 2.1. */
@@ -97,6 +99,8 @@ export async function readInfo(cri: Cri, signal: AbortSignal): Promise<RuntimeIn
     handlers: ['', ...Object.keys(settings.containerd?.runtimes ?? {}).sort()],
     recursiveReadOnly: handlersWith('recursiveReadOnlyMounts'),
     userNamespaces: handlersWith('userNamespaces'),
+    hasProxy: Boolean((await daemonProxy(cri, signal))?.httpsProxy),
+    hasMirrors: hasMirrors(settings.registry),
     lacksStrictGroups: !status.features?.supplementalGroupsPolicy,
   };
 }

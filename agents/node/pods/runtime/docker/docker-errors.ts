@@ -33,31 +33,6 @@ export function runtimeError(what: string, error: unknown): SkeinError {
   });
 }
 
-/** Docker's messages for an unreachable registry. */
-const UNREACHABLE = [
-  'dial tcp',
-  'dial udp',
-  'no such host',
-  'connection refused',
-  'connection reset',
-  'network is unreachable',
-  'no route to host',
-  'i/o timeout',
-  'tls handshake timeout',
-  'client.timeout exceeded',
-  'context deadline exceeded',
-  'server misbehaving',
-  'temporary failure in name resolution',
-  'unexpected eof',
-  '": eof',
-];
-
-/** True if a failed pull means that the registry did not answer, rather than that it refused. */
-export function isRegistryUnreachable(message: string): boolean {
-  const text = message.toLowerCase();
-  return UNREACHABLE.some((phrase) => text.includes(phrase));
-}
-
 /** A line of a streamed response. `error` is deprecated since API 1.48. */
 export type StreamLine = {
   readonly error?: string;

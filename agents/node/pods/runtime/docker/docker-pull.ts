@@ -4,6 +4,7 @@ import type Docker from 'dockerode';
 import type { Clock, Timer } from '../../../../../src/lib/clock.ts';
 import { taggedName } from '../../images/names.ts';
 import type { PullOutcome, PullProgress, RegistryAuth } from '../../ports.ts';
+import { viaProxy } from '../pull-failure.ts';
 import { dockerMessage, errorOfLine, type StreamLine } from './docker-errors.ts';
 import { dockerProxyFor, explainPull } from './explain-pull.ts';
 
@@ -80,10 +81,9 @@ export async function pullImage(
     signal.throwIfAborted();
     if (stallTimer.signal.aborted) {
       const proxy = await dockerProxyFor(docker, name, options);
-      const via = proxy === undefined ? '' : ` (through Docker's proxy ${proxy})`;
       return {
         kind: 'unreachable',
-        message: stallTimer.message + via,
+        message: stallTimer.message + viaProxy('Docker', proxy),
         answered: stallTimer.answered,
       };
     }

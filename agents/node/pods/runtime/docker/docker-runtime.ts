@@ -37,7 +37,13 @@ import type {
   SeLinuxLabels,
 } from '../../ports.ts';
 import { withheldCapabilities } from '../capabilities.ts';
-import { LOG_ROTATION, type LogRotation, type RuntimeOptions } from '../options.ts';
+import {
+  LOG_ROTATION,
+  type LogRotation,
+  PULL_STALL_MS,
+  REGISTRY_ANSWER_MS,
+  type RuntimeOptions,
+} from '../options.ts';
 import { hasNamedPage } from '../pull-failure.ts';
 import { busyboxTar } from '../sandbox-image.ts';
 import { type ContainerSpec, pauseContainerOf, podContainerOf } from './container-spec.ts';
@@ -60,13 +66,6 @@ import { recursiveReadOnlyRuntimes } from './recursive-read-only.ts';
 /** The default socket is /var/run/docker.sock. */
 export type DockerRuntimeOptions = Partial<RuntimeOptions>;
 
-/**
- * Docker times out by itself after about 15 s without a connection. Its first progress line needs
- * three or more requests, each of which may take seconds on a slow link.
- */
-const REGISTRY_ANSWER_MS = 60_000;
-/** A pull without progress for this long is aborted. */
-const PULL_STALL_MS = 120_000;
 /** Backoff for reconnecting the event stream. */
 const EVENTS_RETRY = { initialMs: 200, maxMs: 5_000 };
 /** Connections that are kept open between exec probes. */

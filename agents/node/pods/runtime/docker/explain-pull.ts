@@ -3,12 +3,6 @@
 import type Docker from 'dockerode';
 import { withDeadline } from '../../../../../src/lib/async.ts';
 import type { Clock } from '../../../../../src/lib/clock.ts';
-import { directMatcherOf, entriesOf } from '../../../../../src/lib/outbound/no-proxy.ts';
-import {
-  hostPortOf,
-  parseProxy,
-  proxyName,
-} from '../../../../../src/lib/outbound/proxy-settings.ts';
 import { parseImageName } from '../../../../../src/resources/core/pod/image-name.ts';
 import type { PullOutcome, RegistryAuth } from '../../ports.ts';
 import {
@@ -16,6 +10,8 @@ import {
   isIncomplete,
   isServerError,
   outcomeOfFailedPull,
+  proxyOfPull,
+  viaProxy,
 } from '../pull-failure.ts';
 import { dockerInfo } from './containerd-store.ts';
 import { dockerMessage, statusCodeOf } from './docker-errors.ts';
@@ -56,7 +52,7 @@ export async function explainPull(
   }
   // The first answer has come, so silence or a rate limit now does not explain that answer.
   if (!second.answered || second.limited) return first;
-  const via = proxy === undefined ? '' : ` (through Docker's proxy ${proxy})`;
+  const via = viaProxy('Docker', proxy);
   const said = `${first.message}; asked again, Docker got a web page or a server error${via}`;
   return withLoginChecked(docker, { ...failure, message }, { ...second, message: said }, bounds);
 }
@@ -69,9 +65,7 @@ export function dockerProxyFor(
 ): Promise<string | undefined> {
   return attempt(bounds, ASK_MS, async (signal) => {
     const { HttpsProxy, NoProxy } = await dockerInfo(docker, signal);
-    const registry = hostPortOf(new URL(`https://${parseImageName(name)?.registry}`));
-    if (!HttpsProxy || directMatcherOf(entriesOf(NoProxy))(registry)) return undefined;
-    return proxyName(parseProxy(HttpsProxy));
+    return proxyOfPull(name, { httpsProxy: HttpsProxy, noProxy: NoProxy });
   });
 }
 
@@ -93,8 +87,9 @@ async function withLoginChecked(
 
 function askForReason({ name, auth }: Failure, bounds: Bounds): Promise<string | undefined> {
   return attempt(bounds, REASON_MS, async (signal) => {
-    const { refusalReasonOf } = await import('../../images/registries/refusal-reason.ts');
-    return refusalReasonOf(name, auth, signal);
+    const { askRegistry } = await import('../../images/registries/refusal-reason.ts');
+    const { error } = await askRegistry(name, auth, signal);
+    return error?.verdict === 'refusal' ? error.detail : undefined;
   });
 }
 

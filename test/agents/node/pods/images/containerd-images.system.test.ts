@@ -1,15 +1,202 @@
-/** containerd's store passes the suite of all stores. */
+/** Images on containerd: the suite of all stores, archives, the sandbox's stand-in, and pulls. */
 
-import t from 'tap';
+import assert from 'node:assert';
+import { execFileSync } from 'node:child_process';
+import { hash } from 'node:crypto';
+import { once } from 'node:events';
+import { readFile, writeFile } from 'node:fs/promises';
+import { createServer } from 'node:http';
+import type { AddressInfo } from 'node:net';
+import { Readable } from 'node:stream';
+import { buffer } from 'node:stream/consumers';
+import { gzipSync } from 'node:zlib';
+import t, { type Test } from 'tap';
+import { pack } from 'tar-stream';
+import { SANDBOX_IMAGE } from '../../../../../agents/node/pods/common/settings.ts';
+import type { ImageStore } from '../../../../../agents/node/pods/images/store.ts';
+import type { PullProgress } from '../../../../../agents/node/pods/ports.ts';
 import { createContainerdImages } from '../../../../../agents/node/pods/runtime/containerd/containerd-images.ts';
-import { startContainerd } from '../../../../support/containerd.ts';
+import { ContainerdRuntime } from '../../../../../agents/node/pods/runtime/containerd/containerd-runtime.ts';
+import { runCommand } from '../../../../../src/lib/linux/command.ts';
+import {
+  PINNED_SANDBOX_IMAGE,
+  startContainerd,
+  type TestContainerd,
+} from '../../../../support/containerd.ts';
+import { until } from '../../../../support/dockerd.ts';
+import { ARCHITECTURE, layeredImage } from '../../../../support/layered-image.ts';
+import { enterOwnNetwork } from '../../../../support/own-network.ts';
+import { startRegistry } from '../../../../support/registry.ts';
+import { runSandbox } from '../runtime/requests.ts';
 import { storeConformance } from './store-conformance.ts';
+import { tarOf } from './tar-of.ts';
 
-t.setTimeout(120_000);
+type Node = { containerd: TestContainerd; runtime: ContainerdRuntime; store: ImageStore };
+
+enterOwnNetwork(import.meta.filename);
+t.setTimeout(240_000);
+const { signal } = new AbortController();
+const digestOf = (bytes: Buffer) => `sha256:${hash('sha256', bytes)}`;
+const json = (value: object) => Buffer.from(JSON.stringify(value));
+const OCI = 'application/vnd.oci.image';
+
 for (const daemon of ['newest', 'oldest'] as const) {
-  t.test(`the ${daemon} containerd`, async (t) => {
-    const containerd = await startContainerd({ daemon });
-    t.teardown(() => containerd.stop());
-    await storeConformance(t, createContainerdImages(containerd));
+  await t.test(`the ${daemon} containerd`, async (t) => {
+    const configure = (text: string) =>
+      `${text}[plugins."io.containerd.grpc.v1.cri".containerd]\n  discard_unpacked_layers = true\n`;
+    const containerd = await startContainerd({ daemon, sharesNetwork: true, configure });
+    const runtime = new ContainerdRuntime({ ...containerd, registryAnswerMs: 3_000 });
+    t.teardown(async () => {
+      runtime.cri.close();
+      await containerd.stop();
+    });
+    const node = { containerd, runtime, store: createContainerdImages(containerd) };
+    await storeConformance(t, node.store);
+    await t.test('archives: all that Docker loads', (t) => checkArchives(t, node));
+    await t.test('pulls: progress, silence, and discarded layers', (t) => checkPulls(t, node));
+    await t.test('sandbox: a stand-in runs, and is shown to nobody', (t) => checkStandIn(t, node));
   });
+}
+
+async function checkArchives(t: Test, { containerd, store, runtime }: Node): Promise<void> {
+  const load = (archive: Buffer) => store.load(Readable.from([archive]), signal);
+  for (const program of ['gzip', 'bzip2', 'xz']) {
+    const { archive } = await layeredImage(`docker.io/library/${program}:1`, [{ file: 'x' }]);
+    t.same(await load(execFileSync(program, { input: archive })), [`${program}:1`]);
+  }
+  const { archive, ids } = await ociLayout(['s390x', ARCHITECTURE], 'team/multi:1');
+  t.same(await load(archive), ['team/multi:1']);
+  t.match(await runtime.image('team/multi:1', signal), { id: ids[1], architecture: ARCHITECTURE });
+  const unnamed = await ociLayout(['riscv64'], 'latest');
+  t.same(await load(unnamed.archive), unnamed.ids);
+
+  const whole = (await layeredImage('team/multi:1', [{ file: 'y'.repeat(5_000) }])).archive;
+  await t.rejects(load(whole.subarray(0, 3_000)), /cannot be loaded/);
+  await t.rejects(load(await tarOf('file')), /neither manifest.json nor index.json/);
+  await containerd.restart();
+  t.equal((await store.find('team/multi:1', signal))?.id, ids[1], 'a failed load takes no name');
+  t.match(await store.find(unnamed.ids[0] ?? '', signal), { architecture: 'riscv64', tags: { length: 0 } });
+  t.equal((await containerd.ctr(['leases', 'ls', '--quiet'])).trim(), '');
+}
+
+async function checkPulls(t: Test, { containerd, store, runtime }: Node): Promise<void> {
+  const images = ['app:1', 'tool:1'];
+  const registry = await startRegistry(containerd.netns, {
+    port: 5000,
+    auth: 'none',
+    account: '',
+    images,
+  });
+  t.teardown(() => registry.stop());
+  // Passes all on, but never answers for `silent`, and holds the end of a layer until `reported`.
+  const reported = Promise.withResolvers<void>();
+  const front = createServer(async ({ url = '', method = '' }, response) => {
+    if (url.includes('silent')) return;
+    const answer = await fetch(`http://${registry.host}${url}`, { method });
+    const body = Buffer.from(await answer.arrayBuffer());
+    response
+      .writeHead(answer.status, Object.fromEntries(answer.headers))
+      .write(body.subarray(0, 9));
+    if (answer.headers.get('content-type')?.endsWith('gzip')) await reported.promise;
+    response.end(body.subarray(9));
+  }).listen(0, '127.0.0.1');
+  await once(front, 'listening');
+  t.teardown(() => front.close().closeAllConnections());
+  const host = `127.0.0.1:${(front.address() as AddressInfo).port}`;
+  const onProgress = ({ doneBytes, totalBytes }: PullProgress) => {
+    if (doneBytes < totalBytes) reported.resolve();
+  };
+  const name = `${host}/app:1`;
+  t.same(await runtime.pull(name, undefined, signal, onProgress), { kind: 'pulled' });
+  t.same(await runtime.pull(`${host}/silent:1`, undefined, signal), {
+    kind: 'unreachable',
+    message: 'the registry did not answer within 3 s',
+    answered: false,
+  });
+
+  const { id } = (await store.find(name, signal)) ?? assert.fail('absent');
+  const files = await buffer((await store.exportFiles(id, {}, signal)).archive);
+  // This also runs containerd's garbage collection.
+  await store.endExport(id, signal);
+  t.match(await store.find(name, signal), { lacksLayers: true });
+  t.equal(await runCommand('tar', ['-t'], { input: Readable.from([files]) }), 'app:1\n');
+
+  const tool = `${registry.host}/tool:1`;
+  await containerd.ctr(['images', 'pull', '--plain-http', tool]);
+  await until('CRI shows it', 10_000, async () => Boolean(await runtime.image(tool, signal)));
+  t.match(
+    await store.find(tool, signal),
+    {
+      digests: [`${registry.host}/tool@${registry.digests['tool:1']}`],
+      lacksLayers: false,
+    },
+    'an image that ctr has pulled does not count as sideloaded',
+  );
+}
+
+async function checkStandIn(t: Test, { containerd, store, runtime }: Node): Promise<void> {
+  const idOf = async (image: string) =>
+    (await runtime.cri.images.imageStatus({ image: { image } })).image?.id;
+  const run = () => runSandbox(runtime, { hostNetwork: true, hostname: '', pid: 'pod' });
+  await runtime.ensureSandboxImage(SANDBOX_IMAGE, signal);
+  t.ok(await store.find(SANDBOX_IMAGE, signal));
+  const standIn = (await idOf(PINNED_SANDBOX_IMAGE)) ?? assert.fail('no stand-in');
+  t.equal(await store.find(PINNED_SANDBOX_IMAGE, signal), undefined);
+  t.equal(await runtime.image(PINNED_SANDBOX_IMAGE, signal), undefined);
+  t.notMatch(JSON.stringify([await store.list(signal), await runtime.images(signal)]), standIn);
+  t.equal(await store.remove(standIn, signal), 'in-use');
+
+  const { sandboxId } = await run();
+  const pid = (await runtime.inspect(sandboxId, signal))?.pid ?? assert.fail('no sandbox');
+  await runCommand('nsenter', [`--target=${pid}`, '--pid', 'sh', '-c', 'sleep 0.1 & sleep 0.1 &']);
+  await until(
+    'the orphans are reaped',
+    10_000,
+    async () => (await readFile(`/proc/${pid}/task/${pid}/children`, 'utf8')) === '',
+  );
+  process.kill(pid, 'SIGTERM');
+  await until(
+    'the sandbox has ended',
+    10_000,
+    async () => (await runtime.inspect(sandboxId, signal))?.state === 'exited',
+  );
+
+  // The file now names another image than the running containerd uses.
+  const path = `${containerd.directory}/config.toml`;
+  await writeFile(path, (await readFile(path, 'utf8')).replace(PINNED_SANDBOX_IMAGE, 'other:1'));
+  await runtime.removeSandboxStandIn(signal);
+  t.equal(await idOf(standIn), undefined);
+  await t.rejects(run(), /failed to get sandbox image/);
+  await runtime.ensureSandboxImage(SANDBOX_IMAGE, signal);
+  t.equal(await idOf(PINNED_SANDBOX_IMAGE), standIn, "containerd's message has named the image");
+
+  const real = await layeredImage(PINNED_SANDBOX_IMAGE, [{ pause: 'real' }]);
+  await store.load(Readable.from([real.archive]), signal);
+  await runtime.ensureSandboxImage(SANDBOX_IMAGE, signal);
+  await runtime.removeSandboxStandIn(signal);
+  t.equal(await idOf(PINNED_SANDBOX_IMAGE), real.id, 'a real image is left alone');
+  t.equal(await store.remove(real.id, signal), 'in-use');
+}
+
+/** An OCI layout with one index, and the ids of that index's images. */
+async function ociLayout(architectures: readonly string[], name: string) {
+  const tar = pack();
+  const put = (mediaType: string, bytes: Buffer) => {
+    tar.entry({ name: `blobs/sha256/${hash('sha256', bytes)}` }, bytes);
+    return { mediaType, digest: digestOf(bytes), size: bytes.length };
+  };
+  const layer = await tarOf('oci');
+  const layers = [put(`${OCI}.layer.v1.tar+gzip`, gzipSync(layer))];
+  const rootfs = { type: 'layers', diff_ids: [digestOf(layer)] };
+  const configs = architectures.map((architecture) =>
+    put(`${OCI}.config.v1+json`, json({ os: 'linux', architecture, rootfs })),
+  );
+  const manifests = configs.map((config) =>
+    put(`${OCI}.manifest.v1+json`, json({ config, layers })),
+  );
+  const index = put(`${OCI}.index.v1+json`, json({ manifests }));
+  const annotations = { 'org.opencontainers.image.ref.name': name };
+  tar.entry({ name: 'index.json' }, json({ manifests: [{ ...index, annotations }] }));
+  tar.finalize();
+  return { archive: await buffer(tar), ids: configs.map(({ digest }) => digest) };
 }

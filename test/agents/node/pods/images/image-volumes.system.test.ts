@@ -1,4 +1,4 @@
-/** Image volumes in real containers, with both image stores. */
+/** Image volumes in real containers, on Docker's two stores and on containerd. */
 
 import { mkdtemp, readdir } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -7,22 +7,23 @@ import t, { type Test } from 'tap';
 import type { Pod } from '../../../../../agents/common/kinds.ts';
 import { nodefsLevel, readThreshold } from '../../../../../agents/node/pods/eviction/thresholds.ts';
 import { ImageVolumes } from '../../../../../agents/node/pods/images/image-volumes.ts';
-import { createDockerImages } from '../../../../../agents/node/pods/runtime/docker/docker-images.ts';
-import { createDockerRuntime } from '../../../../../agents/node/pods/runtime/docker/docker-runtime.ts';
 import { systemMounter } from '../../../../../agents/node/pods/volumes/mounter.ts';
 import { buildImageArchive } from '../../../../../src/lab/image-archive.ts';
 import { runCommand } from '../../../../../src/lib/linux/command.ts';
 import { removeTree } from '../../../../../src/lib/linux/remove-tree.ts';
-import { type DaemonName, startDockerd, until } from '../../../../support/dockerd.ts';
+import { until } from '../../../../support/dockerd.ts';
+import { enterOwnNetwork } from '../../../../support/own-network.ts';
 import { isReady, TestNode } from '../support/cluster.ts';
 import { execIn, shell } from '../support/streams.ts';
 import { containerId, isGone, remove, restarts } from '../support/world.ts';
+import { type ImageDaemonName, startImageDaemon } from './image-daemons.ts';
 
+enterOwnNetwork(import.meta.filename);
 t.setTimeout(240_000);
 const { signal } = new AbortController();
 const waitingOf = (pod: Pod | undefined) => pod?.status?.containerStatuses?.[0]?.state?.waiting;
 
-for (const daemon of ['machine', 'testing'] as const) {
+for (const daemon of ['machine', 'testing', 'containerd-newest'] as const) {
   t.test(`image volumes, ${daemon}: read-only, shared, fixed for a pod, and removed`, (t) =>
     check(t, daemon),
   );
@@ -61,12 +62,11 @@ t.test('image volumes: an extraction leaves the reserved space free', async (t) 
   t.same(await readdir(`${root}/images`), []);
 });
 
-async function check(t: Test, daemon: DaemonName): Promise<void> {
-  const dockerd = await startDockerd({ daemon });
-  t.teardown(() => dockerd.stop());
-  await dockerd.importBusybox('busybox:1');
-  const runtime = createDockerRuntime({ socketPath: dockerd.socketPath });
-  const imageStore = createDockerImages(dockerd.socketPath);
+async function check(t: Test, daemon: ImageDaemonName): Promise<void> {
+  const host = await startImageDaemon(daemon);
+  t.teardown(() => host.stop());
+  await host.importBusybox('busybox:1');
+  const { runtime, store: imageStore } = host;
   const node = await TestNode.start({ runtime, mounter: systemMounter, deps: { imageStore } });
   t.teardown(() => node.stop());
   const reference = '127.0.0.1:1/model:1';
@@ -125,6 +125,9 @@ async function check(t: Test, daemon: DaemonName): Promise<void> {
   await until(
     'no file and no container is left',
     30_000,
-    async () => (await extracted()) + (await imageStore.inUse(signal)).size === 0,
+    // containerd has pinned the image of its sandboxes.
+    async () =>
+      (await extracted()) === 0 &&
+      (await imageStore.inUse(signal)).size === (runtime.name === 'docker' ? 0 : 1),
   );
 }

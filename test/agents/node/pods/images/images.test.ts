@@ -43,6 +43,7 @@ class World {
 
   constructor(options: ImagesOptions = {}) {
     const runtime = {
+      name: 'docker' as const,
       info: () => Promise.reject(new Error('only a node with a proxy asks')),
       image: async (name: string) => this.here.get(name),
       pull: async (name: string): Promise<PullOutcome> => {

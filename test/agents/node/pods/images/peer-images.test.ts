@@ -415,6 +415,7 @@ t.test("images of nodes: a volume gets this machine's variant, or else any", asy
   const a = cluster.add('a');
   const mountOn = async ({ store, images: nodes }: Node) => {
     const runtime = {
+      name: 'docker' as const,
       image: async (name: string) => {
         const found = await store.find(name, never);
         return found && { ...found, user: '' };

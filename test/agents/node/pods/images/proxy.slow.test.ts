@@ -1,4 +1,4 @@
-/** Pulls behind a real Squid, by Docker itself and through the relay, on each image store. */
+/** Pulls behind a real Squid, by the runtime itself and through the relay, on each image store. */
 
 import { writeFile } from 'node:fs/promises';
 import { request } from 'node:http';
@@ -6,8 +6,6 @@ import t, { type Test } from 'tap';
 import { Images } from '../../../../../agents/node/pods/images/images.ts';
 import type { Keyring } from '../../../../../agents/node/pods/images/keyring.ts';
 import type { RegistryAuth } from '../../../../../agents/node/pods/ports.ts';
-import { createDockerImages } from '../../../../../agents/node/pods/runtime/docker/docker-images.ts';
-import { createDockerRuntime } from '../../../../../agents/node/pods/runtime/docker/docker-runtime.ts';
 import { systemClock as clock } from '../../../../../src/lib/clock.ts';
 import { createAuthority, type KeyPair } from '../../../../../src/lib/x509.ts';
 import {
@@ -19,10 +17,10 @@ import {
 } from '../../../../support/company-proxy.ts';
 import { scratch } from '../../../../support/data-dir.ts';
 import { OPEN, pushImage, startDistribution } from '../../../../support/distribution.ts';
-import { type DaemonName, startDockerd } from '../../../../support/dockerd.ts';
 import { serveTls, useProxy } from '../../../../support/outbound.ts';
 import { enterNamespaces } from '../../ingress/haproxy/harness.ts';
 import { pod } from '../support/records.ts';
+import { type ImageDaemonName, startImageDaemon } from './image-daemons.ts';
 import { tarOf } from './tar-of.ts';
 
 // Daemons, the registry and relays share one loopback, which must not be the machine's.
@@ -83,16 +81,15 @@ async function startFront(t: Test, ca: KeyPair, storageSaw: unknown[]): Promise<
   return port;
 }
 
-async function startNode(t: Test, daemon: DaemonName, dockerProxy: string | undefined) {
-  if (dockerProxy) process.env['HTTPS_PROXY'] = dockerProxy;
-  const dockerd = await startDockerd({ daemon, sharesNetwork: true }).finally(() => {
+async function startNode(t: Test, daemon: ImageDaemonName, ownProxy: string | undefined) {
+  if (ownProxy) process.env['HTTPS_PROXY'] = ownProxy;
+  const started = await startImageDaemon(daemon).finally(() => {
     delete process.env['HTTPS_PROXY'];
   });
-  t.teardown(() => dockerd.stop());
-  const runtime = createDockerRuntime({ socketPath: dockerd.socketPath });
-  const store = createDockerImages(dockerd.socketPath);
-  const registries = { path: `${dockerd.directory}/absent.yaml`, store };
-  await dockerd.importBusybox('local:1');
+  t.teardown(() => started.stop());
+  const { runtime, store } = started;
+  const registries = { path: `${started.directory}/absent.yaml`, store };
+  await started.importBusybox('local:1');
   const ensure = async (image: string, auth?: RegistryAuth): Promise<string> => {
     const keysFor = async () => ({ auths: auth ? [auth] : [], missing: [] });
     const keyring = { keysFor } as unknown as Keyring;
@@ -107,7 +104,7 @@ async function startNode(t: Test, daemon: DaemonName, dockerProxy: string | unde
   };
   /** As `ensure`, on a node that has the image. */
   const withCopy = async (repo: string, auth?: RegistryAuth): Promise<string> => {
-    await dockerd.docker.getImage('local:1').tag({ repo, tag: '1' });
+    await started.tag('local:1', `${repo}:1`);
     return ensure(`${repo}:1`, auth);
   };
   return { ensure, withCopy };
@@ -119,17 +116,21 @@ for (const [daemon, whose] of [
   ['testing-classic', 'Docker'],
   ['machine', 'Skein'],
   ['testing', 'Skein'],
+  ['containerd-newest', 'containerd'],
+  ['containerd-oldest', 'containerd'],
+  ['containerd-newest', 'Skein'],
+  ['containerd-oldest', 'Skein'],
 ] as const) {
   await t.test(`pulls by ${daemon} with the proxy of ${whose}`, { timeout: 0 }, async (t) => {
     const proxy = await behindCompanyProxy(t);
     const storageSaw: unknown[] = [];
     const port = await startFront(t, proxy.ca, storageSaw);
     const host = `${OUTSIDE}:${port}`;
-    if (whose === 'Docker') useProxy(t, {});
+    if (whose !== 'Skein') useProxy(t, {});
     const { ensure, withCopy } = await startNode(
       t,
       daemon,
-      whose === 'Docker' ? proxy.url : undefined,
+      whose !== 'Skein' ? proxy.url : undefined,
     );
     t.match(await ensure(`${host}/app:1`, LOGIN), /^pulled/);
     t.strictSame([...new Set(storageSaw)], [undefined], 'the storage gets no credentials');
@@ -152,6 +153,7 @@ for (const [daemon, whose] of [
     for (const path of isQuotedByDocker ? [] : ['moved-403', 'moved-404']) {
       t.match(await withCopy(`${host}/${path}`), /^failed: (?!.*private text)/, path);
     }
+    // containerd shows no body, so only Skein's own request tells a block page from a refusal.
     if (whose === 'Docker') useProxy(t, {});
 
     const naming = new RegExp(`^fallback: .*proxy ${proxy.name}`);

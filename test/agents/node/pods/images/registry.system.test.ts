@@ -1,29 +1,34 @@
-/** Pulls from real registries through a real Docker daemon, with credentials from every place they can be in. */
+/** Pulls from real registries through Docker and containerd, with credentials from every place they can be in. */
 
 import { chmod, mkdir, readFile, writeFile } from 'node:fs/promises';
-import t from 'tap';
+import t, { type Test } from 'tap';
 import { type EnsureOptions, Images } from '../../../../../agents/node/pods/images/images.ts';
 import { Keyring } from '../../../../../agents/node/pods/images/keyring.ts';
-import { createDockerRuntime } from '../../../../../agents/node/pods/runtime/docker/docker-runtime.ts';
 import { systemClock } from '../../../../../src/lib/clock.ts';
 import type { Logger } from '../../../../../src/lib/logger.ts';
-import { startDockerd } from '../../../../support/dockerd.ts';
+import { enterOwnNetwork } from '../../../../support/own-network.ts';
 import { startRegistry } from '../../../../support/registry.ts';
 import { testdir } from '../../../../support/testdir.ts';
 import { pod } from '../support/records.ts';
+import { type ImageDaemon, startImageDaemon } from './image-daemons.ts';
 
-t.setTimeout(120_000);
+enterOwnNetwork(import.meta.filename);
+t.setTimeout(180_000);
 const ACCOUNT = 'me:secret-word';
 const base64 = (text: string) => Buffer.from(text).toString('base64');
 const never = new AbortController().signal;
 const directory = testdir(t, {});
 const configPath = `${directory}/config.json`;
-const dockerd = await startDockerd();
-t.teardown(() => dockerd.stop());
+const daemons = new Map<string, ImageDaemon>();
+for (const name of ['machine', 'containerd-newest', 'containerd-oldest'] as const) {
+  const daemon = await startImageDaemon(name);
+  t.teardown(() => daemon.stop());
+  daemons.set(name, daemon);
+}
 const images = ['team/app:1', 'team/app:2', 'team/app:3', 'team/app:4', 'team/app:5', 'other:1'];
 const start = async (port: number, auth: 'none' | 'basic' | 'bearer', delayMs = 0) => {
   const options = { port, auth, account: ACCOUNT, images, delayMs };
-  const registry = await startRegistry(dockerd.netns, options);
+  const registry = await startRegistry(daemons.get('machine')?.netns ?? '', options);
   t.teardown(() => registry.stop());
   return registry;
 };
@@ -42,7 +47,7 @@ function listening(records: unknown[]): Logger {
 }
 
 /** A node, and Secrets by name; `told` is everything that its log and its outcomes said. */
-function node(secrets: Record<string, Record<string, string>> = {}) {
+function node({ runtime }: ImageDaemon, secrets: Record<string, Record<string, string>> = {}) {
   const records: unknown[] = [];
   const log = listening(records);
   const objects = {
@@ -53,7 +58,6 @@ function node(secrets: Record<string, Record<string, string>> = {}) {
       return data && { metadata: { name, namespace }, data };
     },
   };
-  const runtime = createDockerRuntime({ socketPath: dockerd.socketPath });
   const keyring = new Keyring({ objects, log }, { configPath });
   const one = new Images({ runtime, keyring, clock: systemClock });
   const missing: string[] = [];
@@ -72,8 +76,12 @@ function node(secrets: Record<string, Record<string, string>> = {}) {
   return { ensure, missing };
 }
 
-t.test('registry: an image is pulled by tag and by digest, and then present', async (t) => {
-  const { ensure } = node();
+function onEach(claim: string, check: (t: Test, daemon: ImageDaemon) => Promise<void>): void {
+  for (const [name, daemon] of daemons) t.test(`${claim} (${name})`, (t) => check(t, daemon));
+}
+
+onEach('registry: an image is pulled by tag and by digest, and then present', async (t, daemon) => {
+  const { ensure } = node(daemon);
   const digest = `${open.host}/team/app@${open.digests['team/app:1']}`;
   const first = await ensure(digest, 'IfNotPresent');
   t.match(first, { kind: 'pulled', image: { digests: [digest] }, from: undefined });
@@ -87,79 +95,95 @@ t.test('registry: an image is pulled by tag and by digest, and then present', as
 });
 
 t.test('registry: one behind a thin link takes its time', async (t) => {
-  t.match(await node().ensure(`${slow.host}/team/app:1`), { kind: 'pulled' });
+  const pulls = [...daemons.values()].map((daemon) =>
+    node(daemon).ensure(`${slow.host}/team/app:1`),
+  );
+  for (const outcome of await Promise.all(pulls)) t.match(outcome, { kind: 'pulled' });
 });
 
-t.test('registry: what it does not have is a refusal, and Never does not ask', async (t) => {
-  const { ensure } = node();
-  t.match(await ensure(`${open.host}/absent:1`), { kind: 'failed', message: /manifest|not found/ });
-  t.match(await ensure(`${open.host}/other:1`, 'Never'), { kind: 'never' });
-});
+onEach(
+  'registry: what it does not have is a refusal, and Never does not ask',
+  async (t, daemon) => {
+    const { ensure } = node(daemon);
+    t.match(await ensure(`${open.host}/absent:1`), {
+      kind: 'failed',
+      message: /manifest|not found/,
+    });
+    t.match(await ensure(`${open.host}/other:1`, 'Never'), { kind: 'never' });
+  },
+);
 
-t.test('registry: the local image is used during an outage or a rate limit', async (t) => {
-  const { ensure } = node();
+onEach('registry: the local image is used during an outage or a rate limit', async (t, daemon) => {
+  const { ensure } = node(daemon);
   for (const status of [429, 502, 503, 504, 403]) {
     const image = `${open.host}/status-${status}`;
     await ensure(`${open.host}/other:1`);
-    await dockerd.docker.getImage(`${open.host}/other:1`).tag({ repo: image, tag: '1' });
+    await daemon.tag(`${open.host}/other:1`, `${image}:1`);
     t.match(await ensure(`${image}:1`), { kind: status === 403 ? 'failed' : 'fallback' }, image);
   }
   t.match(await ensure(`${open.host}/other:1`), { kind: 'pulled' }, 'its other images are pulled');
-  await dockerd.docker.getImage(`${open.host}/other:1`).remove();
+  await daemon.store.rename(`${open.host}/other:1`, [], never);
 });
 
-t.test('registry: a password comes from Secrets of both forms', async (t) => {
+onEach('registry: a password comes from Secrets of both forms', async (t, daemon) => {
   const entry = { auth: base64(ACCOUNT) };
   const json = (host: string) => base64(JSON.stringify({ auths: { [host]: entry } }));
   for (const [tag, { host }] of [['1', basic] as const, ['2', bearer] as const]) {
     const image = `${host}/team/app:${tag}`;
-    t.match(await node().ensure(image), { kind: 'failed' }, 'without');
-    const other = node({ other: { '.dockerconfigjson': json('r.example') } });
+    t.match(await node(daemon).ensure(image), { kind: 'failed' }, 'without');
+    const other = node(daemon, { other: { '.dockerconfigjson': json('r.example') } });
     t.match(await other.ensure(image), { kind: 'failed' }, 'with one for another registry');
-    const config = node({ pull: { '.dockerconfigjson': json(host) } });
+    const config = node(daemon, { pull: { '.dockerconfigjson': json(host) } });
     t.match(await config.ensure(image), { kind: 'pulled' }, `${host} config.json`);
-    const old = node({ pull: { '.dockercfg': base64(JSON.stringify({ [host]: entry })) } });
+    const old = node(daemon, { pull: { '.dockercfg': base64(JSON.stringify({ [host]: entry })) } });
     t.match(await old.ensure(image), { kind: 'pulled' }, `${host} .dockercfg`);
   }
 });
 
-t.test('registry: a false password is tried, and the next one opens', async (t) => {
+onEach('registry: a false password is tried, and the next one opens', async (t, daemon) => {
   const secret = (account: string) => {
     const auths = { [basic.host]: { auth: base64(account) } };
     return { '.dockerconfigjson': base64(JSON.stringify({ auths })) };
   };
-  const wrong = node({ wrong: secret('me:secret-word-of-old') });
+  const wrong = node(daemon, { wrong: secret('me:secret-word-of-old') });
   t.match(await wrong.ensure(`${basic.host}/team/app:3`), { kind: 'failed' });
-  const both = node({ wrong: secret('me:secret-word-of-old'), right: secret(ACCOUNT) });
+  const both = node(daemon, { wrong: secret('me:secret-word-of-old'), right: secret(ACCOUNT) });
   t.match(await both.ensure(`${basic.host}/team/app:3`), { kind: 'pulled' });
 });
 
-t.test('registry: the node has credentials of its own, and programs that know them', async (t) => {
-  const image = `${basic.host}/team/app:4`;
-  t.teardown(() => writeFile(configPath, '{}'));
-  await writeFile(
-    configPath,
-    JSON.stringify({ auths: { [basic.host]: { auth: base64(ACCOUNT) } } }),
-  );
-  t.match(await node().ensure(image), { kind: 'pulled' });
-  const bin = `${directory}/bin`;
-  await mkdir(bin);
-  const answer = JSON.stringify({ Username: 'me', Secret: 'secret-word' });
-  const script = `#!/bin/sh\ncat > ${directory}/asked\necho '${answer}'\n`;
-  await writeFile(`${bin}/docker-credential-test`, script);
-  await chmod(`${bin}/docker-credential-test`, 0o755);
-  const path = process.env['PATH'];
-  process.env['PATH'] = `${bin}:${path}`;
-  t.teardown(() => void Object.assign(process.env, { PATH: path }));
-  await writeFile(configPath, JSON.stringify({ credHelpers: { [basic.host]: 'test' } }));
-  t.match(await node().ensure(image), { kind: 'pulled' });
-  t.equal((await readFile(`${directory}/asked`, 'utf8')).trim(), basic.host);
-  await writeFile(configPath, JSON.stringify({ credsStore: 'absent' }));
-  t.match(await node().ensure(image), { kind: 'failed' }, 'a program that is missing is no key');
-});
+onEach(
+  'registry: the node has credentials of its own, and programs that know them',
+  async (t, daemon) => {
+    const image = `${basic.host}/team/app:4`;
+    t.teardown(() => writeFile(configPath, '{}'));
+    await writeFile(
+      configPath,
+      JSON.stringify({ auths: { [basic.host]: { auth: base64(ACCOUNT) } } }),
+    );
+    t.match(await node(daemon).ensure(image), { kind: 'pulled' });
+    const bin = `${directory}/bin`;
+    await mkdir(bin, { recursive: true });
+    const answer = JSON.stringify({ Username: 'me', Secret: 'secret-word' });
+    const script = `#!/bin/sh\ncat > ${directory}/asked\necho '${answer}'\n`;
+    await writeFile(`${bin}/docker-credential-test`, script);
+    await chmod(`${bin}/docker-credential-test`, 0o755);
+    const path = process.env['PATH'];
+    process.env['PATH'] = `${bin}:${path}`;
+    t.teardown(() => void Object.assign(process.env, { PATH: path }));
+    await writeFile(configPath, JSON.stringify({ credHelpers: { [basic.host]: 'test' } }));
+    t.match(await node(daemon).ensure(image), { kind: 'pulled' });
+    t.equal((await readFile(`${directory}/asked`, 'utf8')).trim(), basic.host);
+    await writeFile(configPath, JSON.stringify({ credsStore: 'absent' }));
+    t.match(
+      await node(daemon).ensure(image),
+      { kind: 'failed' },
+      'a program that is missing is no key',
+    );
+  },
+);
 
-t.test('registry: a Secret that does not exist is told', async (t) => {
-  const { ensure, missing } = node({ absent: undefined as never });
+onEach('registry: a Secret that does not exist is told', async (t, daemon) => {
+  const { ensure, missing } = node(daemon, { absent: undefined as never });
   await ensure(`${open.host}/team/app:5`);
   t.same(missing, ['absent']);
 });

@@ -1,19 +1,18 @@
-/** Mirrors, peers and garbage collection with a real registry, on Docker's classic and containerd stores. */
+/** Mirrors, peers and garbage collection with a real registry, on Docker's two stores and on containerd. */
 
-import { spawnSync } from 'node:child_process';
+import assert from 'node:assert';
 import { randomBytes } from 'node:crypto';
 import { existsSync } from 'node:fs';
 import { rm, writeFile } from 'node:fs/promises';
 import { Readable } from 'node:stream';
 import t from 'tap';
+import { SANDBOX_IMAGE } from '../../../../../agents/node/pods/common/settings.ts';
 import { ImageCollector } from '../../../../../agents/node/pods/images/collector.ts';
 import { Images, imageIdOf } from '../../../../../agents/node/pods/images/images.ts';
 import { Keyring } from '../../../../../agents/node/pods/images/keyring.ts';
 import { type ImagePeers, PeerImages } from '../../../../../agents/node/pods/images/peer-images.ts';
 import { removeImage } from '../../../../../agents/node/pods/images/removal.ts';
 import { imageDisk } from '../../../../../agents/node/pods/images/store.ts';
-import { createDockerImages } from '../../../../../agents/node/pods/runtime/docker/docker-images.ts';
-import { createDockerRuntime } from '../../../../../agents/node/pods/runtime/docker/docker-runtime.ts';
 import { busyboxImage, readBusybox } from '../../../../../scripts/lib/images.ts';
 import { checkDocker } from '../../../../../src/host/doctor/docker-checks.ts';
 import { buildImageArchive } from '../../../../../src/lab/image-archive.ts';
@@ -21,17 +20,17 @@ import { systemClock as clock } from '../../../../../src/lib/clock.ts';
 import { silentLogger as log } from '../../../../../src/lib/logger.ts';
 import { seededRandom } from '../../../../../src/lib/random.ts';
 import { OPEN, pushImage, SECURE, startDistribution } from '../../../../support/distribution.ts';
-import { type DaemonName, startDockerd } from '../../../../support/dockerd.ts';
+import { layeredImage } from '../../../../support/layered-image.ts';
+import { enterOwnNetwork } from '../../../../support/own-network.ts';
 import { startRegistry } from '../../../../support/registry.ts';
 import { testdir } from '../../../../support/testdir.ts';
+import { runSandbox, scriptIn } from '../runtime/requests.ts';
 import { pod } from '../support/records.ts';
+import { type ImageDaemonName, startImageDaemon } from './image-daemons.ts';
 import { tarOf } from './tar-of.ts';
 
 // Daemons, registries and relays share one loopback, which must not be the machine's.
-if (process.argv[2] !== 'unshared') {
-  const args = ['--net', process.execPath, import.meta.filename, 'unshared'];
-  process.exit(spawnSync('unshare', args, { stdio: 'inherit' }).status ?? 1);
-}
+enterOwnNetwork(import.meta.filename);
 
 t.setTimeout(240_000);
 const { signal } = new AbortController();
@@ -46,14 +45,17 @@ const tls = { ca_file: `${directory}/tls.crt`, ...client };
 /** The digests that were requested from any peer. */
 const transferred: string[] = [];
 
-async function startNode(daemon: DaemonName, other: () => PeerImages) {
-  const dockerd = await startDockerd({ daemon, sharesNetwork: true });
-  t.teardown(() => dockerd.stop());
-  const runtime = createDockerRuntime({ socketPath: dockerd.socketPath });
-  const store = createDockerImages(dockerd.socketPath);
+/** The node that each node has as its only peer. */
+const partners = new Map<ImageDaemonName, PeerImages>();
+
+async function startNode(daemon: ImageDaemonName) {
+  const host = await startImageDaemon(daemon);
+  t.teardown(() => host.stop());
+  const { runtime, store } = host;
+  const other = () => partners.get(daemon) ?? assert.fail('no partner');
   const nodes: ImagePeers = {
     async ask(name) {
-      const offer = await other().offer(name, signal);
+      const offer = await partners.get(daemon)?.offerToPeer(name, signal);
       return offer ? [{ ...offer, node: 'other' }] : [];
     },
     blobsOf: () => ({
@@ -75,13 +77,16 @@ async function startNode(daemon: DaemonName, other: () => PeerImages) {
       { image, policy: 'Always' },
       how,
     );
-  return { daemon, dockerd, runtime, store, peers, pull };
+  return { daemon, host, runtime, store, peers, pull };
 }
 
-const classic = await startNode('machine', (): PeerImages => containerd.peers);
-const containerd = await startNode('testing', (): PeerImages => classic.peers);
+const classic = await startNode('machine');
+const snapshots = await startNode('testing');
+const newest = await startNode('containerd-newest');
+const oldest = await startNode('containerd-oldest');
+const all = [classic, snapshots, newest, oldest];
 await startDistribution(t, directory);
-const bearer = await startRegistry(classic.dockerd.netns, {
+const bearer = await startRegistry(classic.host.netns, {
   port: 5002,
   auth: 'bearer',
   account: 'me:secret-word',
@@ -92,7 +97,7 @@ const newLayer = () => tarOf(randomBytes(4).toString('hex'), randomBytes(200_000
 const expireBlobs = () => rm(`${directory}/blobs`, { recursive: true, force: true });
 t.beforeEach(() => rm(path, { force: true }));
 
-for (const { daemon, dockerd, store, peers, pull } of [classic, containerd]) {
+for (const { daemon, host, runtime, store, peers, pull } of all) {
   t.test(
     `mirrors, ${daemon}: the first endpoint with the image serves it under its own name`,
     async (t) => {
@@ -116,7 +121,8 @@ for (const { daemon, dockerd, store, peers, pull } of [classic, containerd]) {
         t.match(await peers.offer(name, signal), { isHandmade: false });
       }
       t.notMatch(JSON.stringify(await store.list(signal)), 'relay');
-      const config = { dockerSocket: dockerd.socketPath, privateRegistry: path };
+      if (runtime.name !== 'docker') return;
+      const config = { dockerSocket: host.socketPath, privateRegistry: path };
       t.match(await checkDocker(config, {}), { length: 1, 0: { remedy: /live-restore/ } });
     },
   );
@@ -156,14 +162,20 @@ t.test('mirrors: a missing authority, client certificate or password is named', 
 });
 
 for (const [from, to] of [
-  [classic, containerd],
-  [containerd, classic],
+  [classic, snapshots],
+  [snapshots, classic],
+  [newest, classic],
+  [classic, oldest],
 ] as const) {
   t.test(`peers: from ${from.daemon} to ${to.daemon}, and back`, async (t) => {
-    const own = `${from.daemon}:1`;
-    await from.dockerd.importBusybox(own);
+    partners.set(from.daemon, to.peers).set(to.daemon, from.peers);
+    const pair = `${from.daemon}-to-${to.daemon}`;
+    const own = `${pair}:1`;
+    const { archive } = await layeredImage(own, [await newLayer()]);
+    await from.store.load(Readable.from([archive]), signal);
     t.match(await to.peers.fetch(own, { which: 'sideloaded' }, signal), { kind: 'fetched' });
     const local = await to.store.find(own, signal);
+    t.same(local?.tags, [own]);
     t.equal(local?.configId, (await from.store.find(own, signal))?.configId);
     await from.peers.loaded([own], signal);
     t.match(await to.peers.fetch(own, { which: 'any', localId: local?.id }, signal), {
@@ -172,9 +184,9 @@ for (const [from, to] of [
 
     const base = await newLayer();
     const send = async (sender: typeof from, receiver: typeof to, step: string) => {
-      const repository = `${from.daemon}/${step}`;
+      const repository = `${pair}/${step}`;
       const name = `${OPEN}/${repository}:1`;
-      const compression = sender === containerd && step === 'second' ? 'zstd' : 'gzip';
+      const compression = sender !== classic && step === 'second' ? 'zstd' : 'gzip';
       const digest = await pushImage(repository, [base, await newLayer()], compression);
       t.match(await sender.pull(name), { kind: 'pulled' });
       await expireBlobs();
@@ -198,15 +210,18 @@ for (const [from, to] of [
   });
 }
 
-for (const { daemon, dockerd, runtime, store, peers, pull } of [classic, containerd]) {
+for (const { daemon, host, runtime, store, peers, pull } of all) {
   t.test(`image GC, ${daemon}: only used and wanted images stay`, async (t) => {
     const { rootDir } = await runtime.info(signal);
     t.ok(
       existsSync(
-        `${rootDir}/${daemon === 'testing' ? 'io.containerd.content.v1.content' : 'image'}`,
+        `${rootDir}/${daemon === 'machine' ? 'image' : 'io.containerd.content.v1.content'}`,
       ),
     );
-    await dockerd.docker.createContainer({ Image: 'app:1', Cmd: ['none'] });
+    await host.importBusybox('wanted:1');
+    await runtime.ensureSandboxImage(SANDBOX_IMAGE, signal);
+    const sandbox = await runSandbox(runtime, { hostNetwork: true, hostname: '' });
+    await runtime.create(scriptIn(sandbox, 'none', { image: 'app:1' }), signal);
     // One image without a tag, and one that loses its tag.
     await pull(`${OPEN}/bare@${await pushImage('bare', [await newLayer()])}`);
     for (const layer of [await newLayer(), await newLayer()]) {
@@ -216,12 +231,12 @@ for (const { daemon, dockerd, runtime, store, peers, pull } of [classic, contain
     const disk = () => imageDisk(runtime, signal);
     const deps = { store, disk, clock, log, recordEvent() {}, async removeOldContainers() {} };
     const collector = new ImageCollector(
-      { ...deps, wanted: () => [`${daemon}:1`] },
+      { ...deps, wanted: () => ['wanted:1', SANDBOX_IMAGE] },
       { ageMsMin: 0 },
     );
-    t.ok((await collector.collectNow(signal)).bytes > 2_000_000);
+    t.ok((await collector.collectNow(signal)).bytes > 1_000_000);
     const left = (await store.list(signal)).map(({ tags }) => tags.toSorted()[0]);
-    t.same(left.sort(), ['app:1', `${daemon}:1`]);
+    t.same(left.sort(), ['app:1', SANDBOX_IMAGE, 'wanted:1']);
   });
 
   t.test(`image GC, ${daemon}: a loaded image stays until its last name is removed`, async (t) => {
@@ -230,7 +245,7 @@ for (const { daemon, dockerd, runtime, store, peers, pull } of [classic, contain
       busyboxImage('kept:1', busybox, { command: ['kept'] }),
     ]);
     const names = await store.load(Readable.from([archive]), signal);
-    await dockerd.docker.getImage('kept:1').tag({ repo: 'kept', tag: '2' });
+    await host.tag('kept:1', 'kept:2');
     await peers.loaded([...names, 'kept:2'], signal);
     const { pins } = peers;
     const disk = () => imageDisk(runtime, signal);

@@ -1,7 +1,7 @@
 import { PassThrough } from 'node:stream';
 import type Docker from 'dockerode';
 import t from 'tap';
-import { isRegistryUnreachable } from '../../../../../agents/node/pods/runtime/docker/docker-errors.ts';
+import { isRegistryUnreachable } from '../../../../../agents/node/pods/images/unreachable.ts';
 import { pullImage } from '../../../../../agents/node/pods/runtime/docker/docker-pull.ts';
 import { VirtualClock } from '../../../../support/virtual-clock.ts';
 

@@ -3,8 +3,8 @@
 import { readFile, readlink } from 'node:fs/promises';
 import { resolve } from 'node:path';
 import { runCommand } from '../../../../../../src/lib/linux/command.ts';
+import type { Cri } from '../cri.ts';
 import { daemonPid } from '../daemon-pid.ts';
-import type { NativeApi } from './native-api.ts';
 
 const DUMP_DEADLINE_MS = 10_000;
 
@@ -12,8 +12,8 @@ const DUMP_DEADLINE_MS = 10_000;
  * containerd 2.x does not report the name, so its own program is asked for its settings. Rejects if
  * that program cannot be run, as when containerd is in another PID namespace.
  */
-export async function dumpSandboxImage(api: NativeApi, signal: AbortSignal): Promise<string> {
-  const pid = await daemonPid(api.cri, signal);
+export async function dumpSandboxImage(cri: Cri, signal: AbortSignal): Promise<string> {
+  const pid = await daemonPid(cri, signal);
   if (pid === undefined) throw new Error('containerd runs in another PID namespace');
   const file = configFileIn((await readFile(`/proc/${pid}/cmdline`, 'utf8')).split('\0'));
   const flags = file ? ['--config', resolve(await readlink(`/proc/${pid}/cwd`), file)] : [];

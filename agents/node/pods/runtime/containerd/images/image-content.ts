@@ -22,9 +22,10 @@ export async function contentOf(
 ): Promise<ImageContent> {
   const { id, configId, tags, spec } = image;
   const layers = spec.rootfs?.diff_ids ?? [];
-  const [records, unpackedBytes] = await Promise.all([
+  const [records, unpackedBytes, files] = await Promise.all([
     recordsOf(api, image, signal),
     bytesOfSnapshots(api, layers, signal),
+    filesFor(api, image, signal),
   ]);
   const tagged = records.filter(({ name }) => tags.includes(shortName(name)));
   const hasDigest = image.digests.length > 0 || tags.some(digestOfTag);
@@ -36,6 +37,7 @@ export async function contentOf(
     // CRI's size is that of the compressed layers.
     sizeBytes: Math.max(image.sizeBytes, unpackedBytes),
     layers,
+    lacksLayers: !layers.every((layer) => files.has(layer)),
     architecture: spec.architecture,
     taggedMs: Math.max(
       0,
@@ -66,11 +68,12 @@ export async function blobFilesOf(
 /** An archive with the layers as containerd keeps them. Rejects if it has not kept one. */
 export async function saveImage(
   api: NativeApi,
-  { id, spec }: InspectedImage,
+  image: InspectedImage,
   signal: AbortSignal,
 ): Promise<AsyncIterable<Uint8Array>> {
+  const { id, spec } = image;
   const layers = spec.rootfs?.diff_ids ?? [];
-  const files = await blobFilesOf(api, await listImages(api.cri, signal), signal);
+  const files = await filesFor(api, image, signal);
   const pathOf = (digest: string): string => {
     const path = files.get(digest);
     if (path !== undefined) return path;
@@ -86,6 +89,20 @@ export async function saveImage(
       },
     },
   );
+}
+
+/**
+ * The image's own files, or those of all images if one is missing: a pull skips a layer that is
+ * already unpacked, and another image may have that layer in another compression.
+ */
+async function filesFor(
+  api: NativeApi,
+  image: InspectedImage,
+  signal: AbortSignal,
+): Promise<ReadonlyMap<string, string>> {
+  const own = await blobFilesOf(api, [image], signal);
+  if ((image.spec.rootfs?.diff_ids ?? []).every((layer) => own.has(layer))) return own;
+  return blobFilesOf(api, await listImages(api.cri, signal), signal);
 }
 
 /**

@@ -4,7 +4,7 @@ import { ARCHITECTURE } from '../../../../../../src/lib/architecture.ts';
 import { busyboxTar } from '../../sandbox-image.ts';
 import { STAND_IN_NAME } from './cri-view.ts';
 import type { NativeApi } from './native-api.ts';
-import { nameImage } from './records.ts';
+import { nameImage, recordOf } from './records.ts';
 import { LAYER_TYPE, storeImage } from './store-image.ts';
 import { writeContent } from './write-content.ts';
 
@@ -35,6 +35,16 @@ export function makeStandIn(api: NativeApi, name: string, signal: AbortSignal): 
   const settings = { Entrypoint: ['/bin/sh', '-c', PAUSE_SCRIPT], User: PAUSE_USER };
   // The mark comes first, so that the image is never taken for the real one.
   return makeImage(api, { names: [STAND_IN_NAME, name], settings, isPinned: true }, signal);
+}
+
+/** Pins a real sandbox image. containerd does not if it had the image before its settings named it. */
+export async function pinImage(
+  api: NativeApi,
+  { id, name }: { readonly id: string; readonly name: string },
+  signal: AbortSignal,
+): Promise<void> {
+  const target = (await recordOf(api, name, signal))?.target;
+  if (target) await nameImage(api, { id, target, names: [name], isPinned: true }, signal);
 }
 
 function makeImage(

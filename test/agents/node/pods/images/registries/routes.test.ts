@@ -14,7 +14,11 @@ async function pull(t: Test, docker: PullOutcome, info: Partial<RuntimeInfo> = {
   const proxy = await startProxy(t);
   proxy.answer = 503;
   useProxy(t, { httpsProxy: proxy.url, noProxy });
-  const runtime = { pull: async () => docker, info: async () => info as RuntimeInfo };
+  const runtime = {
+    name: 'docker' as const,
+    pull: async () => docker,
+    info: async () => info as RuntimeInfo,
+  };
   const deps = { path: '/nonexistent', runtime, clock, store: {} as MirrorDeps['store'] };
   const attempt = { auths: [], onProgress: () => {}, signal: new AbortController().signal };
   const outcome = await pullMirrored(deps, 'registry.company.test/app:1', attempt);
