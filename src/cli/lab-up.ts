@@ -1,9 +1,8 @@
 /** The flags that describe a lab, which `skein lab up` and `scripts/up` share. */
 
 import { type Command, InvalidArgumentError } from 'commander';
-import type { RuntimeName } from '../../agents/node/pods/ports.ts';
 import type { FurtherCluster } from '../lab/cluster-plan.ts';
-import type { OciRuntimeChoice, PerHost } from '../lab/host-runtime.ts';
+import type { OciRuntimeChoice, PerHost, RuntimeName } from '../lab/host-runtime.ts';
 import type { LabUpOptions } from '../lab/lifecycle.ts';
 import { type LabFamilies, NAT_KINDS, type NatKind } from '../lab/plan.ts';
 import { SkeinError } from '../lib/errors.ts';

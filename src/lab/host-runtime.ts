@@ -2,7 +2,18 @@
 
 import type { RuntimeName } from '../../agents/node/pods/ports.ts';
 import { SkeinError } from '../lib/errors.ts';
-import type { LabDaemons } from './state.ts';
+
+export type { RuntimeName };
+
+/** The hosts that do not run the machine's Docker with its defaults. Default none. */
+export type LabDaemons = {
+  /** The hosts that run containerd instead of Docker, each with the absolute path of that program. */
+  readonly containerds?: Readonly<Record<string, string>> | undefined;
+  /** By host, the absolute path of a `dockerd`; its folder also has containerd and the runtimes. */
+  readonly dockerds?: Readonly<Record<string, string>> | undefined;
+  /** Hosts that use the containerd image store; needs Docker 28 or newer. */
+  readonly containerdStores?: readonly string[] | undefined;
+};
 
 /** The OCI runtime that a lab is asked for. `auto`: crun where it works, else runc. */
 export type OciRuntimeChoice = 'auto' | 'crun' | 'runc';

@@ -17,11 +17,12 @@ export {
 export { labHollow, labHollowStart } from './hollow.ts';
 export { labHollowCut, labHollowHeal, labHollowKill } from './hollow-faults.ts';
 export { labReaddress, labStart, labStop } from './host-commands.ts';
+export type { LabDaemons } from './host-runtime.ts';
 export { labKubeconfig } from './kubeconfig.ts';
 export { labDown, labUp } from './lifecycle.ts';
 export { labCut, labDelay, labIsolate } from './link-faults.ts';
 export type { LabFamilies } from './plan.ts';
 export { controlSocketOf, type Report } from './session.ts';
-export { type DockerSetup, type LabDaemons, labRoot, planOf, readState } from './state.ts';
+export { type DockerSetup, labRoot, planOf, readState } from './state.ts';
 export { type LabStatus, labStatus } from './status.ts';
 export { describeLoss, type LossCount } from './unsynced.ts';

@@ -21,6 +21,7 @@ import { endAllIn } from './host-processes.ts';
 import {
   containerdHosts,
   describeRuntimes,
+  type LabDaemons,
   type OciRuntimeChoice,
   RUNTIMES,
   runtimeOf,
@@ -43,7 +44,6 @@ import { LabSession, nameFlag, type Report } from './session.ts';
 import {
   createState,
   type DockerSetup,
-  type LabDaemons,
   type LabState,
   readState,
   removeLab,

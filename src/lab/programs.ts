@@ -7,10 +7,11 @@ import { SkeinError } from '../lib/errors.ts';
 import { exists } from '../lib/missing-files.ts';
 import { daemonEnvironment } from './environment.ts';
 import { cgroupOf, enterHost, pathInHost } from './host.ts';
+import type { LabDaemons } from './host-runtime.ts';
 import { childOf, launch } from './launch.ts';
 import { LAUNCHER } from './machine-files.ts';
 import type { HostPlan, LabPlan } from './plan.ts';
-import type { DockerSetup, LabDaemons } from './state.ts';
+import type { DockerSetup } from './state.ts';
 
 /** Flags by setup; a stock daemon creates its bridge and its firewall rules. */
 const DOCKER_FLAGS: Readonly<Record<DockerSetup, readonly string[]>> = {

@@ -8,12 +8,12 @@ import { maybeFindProgram } from '../lib/linux/find-program.ts';
 import { installCommand } from '../lib/linux/packages.ts';
 import { configureContainerd, startContainerd } from './containerd.ts';
 import { pathInHost } from './host.ts';
-import { daemonOf, type OciRuntime, RUNTIMES, runtimeOf } from './host-runtime.ts';
+import { daemonOf, type LabDaemons, type OciRuntime, RUNTIMES, runtimeOf } from './host-runtime.ts';
 import { START_DEADLINE_MS, waitFor } from './launch.ts';
 import type { HostPlan } from './plan.ts';
 import { startDockerd } from './programs.ts';
 import type { LabSession } from './session.ts';
-import type { LabDaemons, LabState } from './state.ts';
+import type { LabState } from './state.ts';
 
 /** The hosts of a large lab all start their trial at once. */
 const TRIAL_DEADLINE_MS = 120_000;

@@ -11,7 +11,7 @@ import { ifMissing } from '../lib/missing-files.ts';
 import { removePrivateFile, writePrivateFile } from '../lib/private-file.ts';
 import { type FurtherCluster, withClusters } from './cluster-plan.ts';
 import type { HollowSize } from './hollow-plan.ts';
-import type { OciRuntime, OciRuntimeChoice } from './host-runtime.ts';
+import type { LabDaemons, OciRuntime, OciRuntimeChoice } from './host-runtime.ts';
 import { type NatSite, withNat } from './nat-plan.ts';
 import { checkLabName, freeIndex, type LabFamilies, type LabPlan, planLab } from './plan.ts';
 import { pause } from './wait.ts';
@@ -39,16 +39,6 @@ export type DelayRule = {
  * them.
  */
 export type DockerSetup = 'bare' | 'stock';
-
-/** The hosts that do not run the machine's Docker with its defaults. Default none. */
-export type LabDaemons = {
-  /** The hosts that run containerd instead of Docker, each with the absolute path of that program. */
-  readonly containerds?: Readonly<Record<string, string>> | undefined;
-  /** By host, the absolute path of a `dockerd`; its folder also has containerd and the runtimes. */
-  readonly dockerds?: Readonly<Record<string, string>> | undefined;
-  /** Hosts that use the containerd image store; needs Docker 28 or newer. */
-  readonly containerdStores?: readonly string[] | undefined;
-};
 
 /** The hollow workers, by their numbers. */
 export type HollowState = HollowSize & {
