@@ -5,6 +5,10 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { hasCode, messageOf } from '../../../../../src/lib/errors.ts';
+import { silentLogger } from '../../../../../src/lib/logger.ts';
+import { Hierarchies } from '../../cgroups/hierarchies.ts';
+import { parentName } from '../../cgroups/tree.ts';
+import { GroupWriter } from '../../cgroups/writer.ts';
 import { SANDBOX_IMAGE } from '../../common/settings.ts';
 import type { SandboxConfig } from '../../ports.ts';
 import { ContainerdRuntime } from './containerd-runtime.ts';
@@ -37,13 +41,20 @@ export async function tryPod(socketPath: string, signal: AbortSignal): Promise<s
   await runtime.ensureSandboxImage(image, signal);
   await removeEarlierTrials(runtime, signal);
   const { groupDriver } = await runtime.info(signal);
+  const uid = randomUUID();
+  // A sandbox has the lowest CPU weight. Without a cgroup around it, it starves on a busy machine.
+  const group = [`skein-trial-${uid}`];
+  const groups = new GroupWriter(
+    { hierarchies: new Hierarchies(), log: silentLogger },
+    groupDriver,
+  );
+  undo.defer(() => groups.remove(group).catch(() => {}));
   const sandbox: SandboxConfig = {
-    pod: { namespace: 'skein', name: 'trial', uid: randomUUID() },
+    pod: { namespace: 'skein', name: 'trial', uid },
     hostNetwork: true,
     hostIpc: false,
     pid: 'container',
-    // containerd's default is no slice, and would leave an empty cgroup behind.
-    parentGroup: groupDriver === 'systemd' ? 'system.slice' : '/',
+    parentGroup: parentName(group, groupDriver),
   };
   try {
     const common = { attempt: 0, image, labels };
