@@ -52,7 +52,8 @@ const STOP_DEADLINE_MS = 30_000;
  * Resolves with `again` when the node has stopped for a restart, because its automatically detected
  * address has changed. Certificates, tunnels and records in the cluster contain the address, and
  * all connections through the old one are dead: a restart updates everything, and leaves the
- * containers alone. The same happens when the node has become a worker or a replica.
+ * containers alone. The same happens when the node has become a worker or a replica, or has changed
+ * its container runtime.
  */
 export async function runNode(
   config: NodeConfig,

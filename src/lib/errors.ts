@@ -16,7 +16,8 @@ export const ERROR_CODES = {
   fenced: 'A write carried the term of a leadership that has ended.',
   'peer-unreachable': 'No connection to the peer could be made, or it broke.',
   'not-admitted': 'The peer is not a member of this cluster, or the token is wrong.',
-  'role-changed': 'The node has become a worker or a replica, and must start again in that role.',
+  'role-changed':
+    'The node has become a worker or a replica, or has changed its runtime, and must start again.',
   'stream-closed': 'The other side closed the stream before the exchange was complete.',
   'frame-too-large': 'A frame exceeds the limit of its protocol.',
   overloaded: 'Too much of this work is under way here; it may be tried again later.',

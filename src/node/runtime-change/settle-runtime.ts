@@ -22,7 +22,11 @@ export async function settleRuntime(
   const { config, given, begin } = context;
   const { dataDir, containerRuntimeEndpoint: wanted } = config;
   const used = await usedRuntime(dataDir);
-  if (used?.abandoned) await emptyAbandoned(context, used.abandoned);
+  if (used?.abandoned) {
+    await emptyAbandoned(context, used.abandoned);
+    await recordRuntime(dataDir, used.endpoint);
+    throw startAgain();
+  }
   if (used === undefined || (await isSameEndpoint(used.endpoint, wanted))) {
     return recordRuntime(dataDir, wanted);
   }
@@ -34,8 +38,11 @@ export async function settleRuntime(
   const { changeRuntime } = await import('./change-runtime.ts');
   await changeRuntime(context, former);
   await recordRuntime(dataDir, wanted);
-  throw new SkeinError('role-changed', 'the container runtime has changed');
+  throw startAgain();
 }
+
+const startAgain = (): SkeinError =>
+  new SkeinError('role-changed', 'the container runtime has changed');
 
 /** /var/run is a link to /run, so one socket may have two paths. */
 async function isSameEndpoint(one: string, other: string): Promise<boolean> {

@@ -1,0 +1,68 @@
+/** Which images a change of the runtime copies, and what a failure does. */
+
+import t, { type Test } from 'tap';
+import { SANDBOX_IMAGE } from '../../../agents/node/pods/common/settings.ts';
+import { ImagePins } from '../../../agents/node/pods/images/pins.ts';
+import type { RuntimeInfo } from '../../../agents/node/pods/ports.ts';
+import { silentLogger as log } from '../../../src/lib/logger.ts';
+import { copyImages } from '../../../src/node/runtime-change/copy-images.ts';
+import { MemoryImages } from '../../agents/node/pods/memory-images.ts';
+import { testdir } from '../../support/testdir.ts';
+
+const { signal } = new AbortController();
+const HEX = 'a'.repeat(64);
+/** Larger than any disk. */
+const HUGE = 2 ** 52;
+
+function setUp(t: Test) {
+  const directory = testdir(t);
+  const [from, to] = [new MemoryImages(), new MemoryImages()];
+  // The share of free blocks in /dev/shm does not depend on the machine's disk.
+  const runtime = { info: async () => ({ rootDir: '/dev/shm' }) as RuntimeInfo };
+  const components = { from: { imageStore: from }, to: { imageStore: to, runtime }, log };
+  return {
+    from,
+    to,
+    pins: new ImagePins(`${directory}/pins.json`, async () => []),
+    copy: () => copyImages(components, directory, signal),
+    copied: async () => [...new Set((await to.list(signal)).flatMap(({ tags }) => tags))].sort(),
+  };
+}
+
+t.test('runtime change: images keep their names and their origin', async (t) => {
+  const { from, copy, copied } = setUp(t);
+  from.add('built:1');
+  from.add('pulled:1', { digests: [`pulled@sha256:${HEX}`] });
+  from.add('nameless', { tags: [] });
+  from.add(SANDBOX_IMAGE);
+  await copy();
+  t.strictSame(await copied(), ['built:1', 'pulled:1', `pulled:sha256-${HEX}`]);
+  t.equal(from.saves.size, 2);
+  t.equal((await from.list(signal)).length, 4, 'the former store keeps all');
+});
+
+t.test('runtime change: without room, only what no registry has is copied', async (t) => {
+  const { from, pins, copy, copied } = setUp(t);
+  from.add('built:1', { sizeBytes: HUGE });
+  from.add('pulled:1', { sizeBytes: HUGE, digests: [`pulled@sha256:${HEX}`] });
+  const pinned = from.add('pinned:1', { sizeBytes: HUGE, digests: [`pinned@sha256:${HEX}`] });
+  await pins.add('pinned:1', pinned);
+  await copy();
+  t.strictSame(await copied(), ['built:1', 'pinned:1', `pinned:sha256-${HEX}`]);
+});
+
+t.test(
+  'runtime change: a failed copy of a sideloaded image stops it, and is resumed',
+  async (t) => {
+    const { from, to, copy, copied } = setUp(t);
+    const first = from.add('first:1');
+    from.add('second:1');
+    const rename = to.rename.bind(to);
+    to.rename = () => Promise.reject(new Error('the daemon has gone'));
+    await t.rejects(copy(), /the image first:1, which no registry has, .*the daemon has gone/);
+    to.rename = rename;
+    await copy();
+    t.strictSame(await copied(), ['first:1', 'second:1']);
+    t.equal(from.saves.get(first), 1, 'a loaded image is not copied again');
+  },
+);
