@@ -6,6 +6,8 @@
  * - an import between agents/cluster/ and agents/node/, or of either by agents/common/;
  * - an import of a feature by the core, but for the list, which only the entry point imports;
  * - an import of a feature by another, unless that one `needs` it and imports its index.ts;
+ * - an import of a container runtime's adapter, or of dockerode, from outside the runtimes' folder,
+ *   and of one adapter by the other;
  * - any package in raft/, and libp2p outside src/mesh/;
  * - a connection that is opened outside src/lib/outbound/, unless ways-out.ts lists the file;
  * - in code that runs in a browser: Node's modules, and more than types of other code;
@@ -249,6 +251,10 @@ export const MAY_IMPORT: Readonly<Record<string, readonly string[]>> = {
 const FEATURE_LIST = 'src/features/index.ts';
 const ENTRY_POINT = 'src/cli/main.ts';
 
+/** The container runtimes. Each adapter is a subfolder, and the other files are for both. */
+const RUNTIMES = 'agents/node/pods/runtime/';
+const ADAPTER = new RegExp(`^${RUNTIMES}(docker|containerd)/`);
+
 /** Outside the product: they may import everything, and no layer imports them. */
 const TOP = ['scripts/', 'test/'];
 
@@ -300,6 +306,13 @@ function whyFeatureForbidden(
   return target === `src/features/${to}/index.ts` ? undefined : `import ${to} from its index.ts`;
 }
 
+/** Why `file` may not import code of `adapter`, or undefined when it may. */
+function whyAdapterForbidden(file: string, adapter: string): string | undefined {
+  if (!file.startsWith(RUNTIMES)) return `reach ${adapter} through a file directly in ${RUNTIMES}`;
+  const own = ADAPTER.exec(file)?.[1] ?? adapter;
+  return own === adapter ? undefined : `what both adapters share belongs in ${RUNTIMES}`;
+}
+
 /** The names in `needs` of the declaration of the feature that `file` belongs to. */
 async function needsOf(root: string, file: string): Promise<readonly string[]> {
   const declaration = join(root, `src/features/${featureOf(file)}/feature.ts`);
@@ -315,6 +328,8 @@ export function whyForbidden(
 ): string | undefined {
   const from = layerOf(file);
   if (from === undefined) return undefined;
+  const adapter = ADAPTER.exec(target)?.[1];
+  if (adapter) return whyAdapterForbidden(file, adapter);
   const to = layerOf(target);
   if (to === 'src/features') return whyFeatureForbidden(file, target, needs);
   if (to === undefined || (to === 'src/cli' && from !== to && from !== 'src/features'))
@@ -330,9 +345,10 @@ export function whyForbidden(
 }
 
 /** Why `file` may not import the package `name`, or undefined when it may. */
-function whyPackageForbidden(file: string, name: string): string | undefined {
+export function whyPackageForbidden(file: string, name: string): string | undefined {
   if (file.startsWith('raft/')) return 'raft imports nothing';
   if (IN_BROWSER.test(file) && name.startsWith('node:')) return 'the console runs in a browser';
+  if (/^docker(ode|-modem)\b/.test(name)) return whyAdapterForbidden(file, 'docker');
   if (name === 'koffi' && file !== 'src/lib/linux/ffi.ts')
     return 'import koffi from src/lib/linux/ffi.ts';
   const isMisplaced = name.includes('libp2p') && !file.startsWith('src/mesh/');

@@ -9,6 +9,7 @@ import {
   ownApiCallIn,
   wayOutIn,
   whyForbidden,
+  whyPackageForbidden,
 } from '../../scripts/lib/layering.ts';
 
 t.test('layering: imports go up the list, never down', async (t) => {
@@ -30,6 +31,29 @@ t.test('layering: no agent imports another, but both import what they share', as
   t.equal(whyForbidden(scheduler, 'agents/cluster/common/pods.ts'), undefined);
   t.equal(whyForbidden(scheduler, 'agents/cluster/scheduler/filters.ts'), undefined);
 });
+
+t.test(
+  "layering: only the runtimes' folder knows an adapter, and none knows the other",
+  async (t) => {
+    const runtime = 'agents/node/pods/runtime';
+    const [docker, containerd] = [`${runtime}/docker/a.ts`, `${runtime}/containerd/images/b.ts`];
+    for (const file of [
+      'src/host/cleanup.ts',
+      'agents/node/pods/kubelet.ts',
+      'agents/node/index.ts',
+    ]) {
+      t.match(whyForbidden(file, docker), 'reach docker through');
+      t.match(whyForbidden(file, containerd), 'reach containerd through');
+      t.match(whyPackageForbidden(file, 'dockerode'), 'reach docker through');
+      t.equal(whyForbidden(file, `${runtime}/open-runtime.ts`), undefined);
+    }
+    t.match(whyForbidden(docker, containerd), 'both adapters');
+    t.match(whyForbidden(containerd, docker), 'both adapters');
+    t.match(whyPackageForbidden(containerd, 'dockerode'), 'both adapters');
+    t.equal(whyPackageForbidden(docker, 'dockerode'), undefined);
+    t.equal(whyForbidden(`${runtime}/open-runtime.ts`, containerd), undefined);
+  },
+);
 
 t.test('layering: nothing imports the module that composes it', async (t) => {
   t.match(whyForbidden('src/api/verbs/get.ts', 'src/cli/main.ts'), 'composes');
