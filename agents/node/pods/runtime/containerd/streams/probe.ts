@@ -18,6 +18,11 @@ export type ProbeResult =
 const CHECK_MS = 500;
 /** The longest wait for containerd's answer about a container, and for other cancellations. */
 const WAIT_MS = 30_000;
+/**
+ * The exec of a session that is starting may be taken for a probe's, so a cancellation waits for it
+ * too. It does so only for this many polls, since short sessions may follow each other without end.
+ */
+const SESSION_POLLS_MAX = 6;
 /** The exit code after SIGKILL. */
 const KILLED = 137;
 
@@ -96,7 +101,9 @@ class Probe {
   async #cancelWithChildren(bundle: string): Promise<void> {
     const { cri, execs } = this.#components;
     const { waitForExec } = await taskCalls();
-    const targets = (await execs.poll(() => this.#targetsOnceStarted(bundle))) ?? [];
+    let polls = 0;
+    const check = () => this.#targetsOnceStarted(bundle, polls++ < SESSION_POLLS_MAX);
+    const targets = (await execs.poll(check)) ?? [];
     if (this.#hasAnswer) return;
     const found = new AbortController();
     const deaths = [...targets].map(async ([execId, target]) => {
@@ -117,9 +124,13 @@ class Probe {
    * The signal targets of the running, unclaimed execs, by exec ID. Undefined while this probe's
    * may be missing: a call that is cancelled during the start can leave the command running.
    */
-  async #targetsOnceStarted(bundle: string): Promise<Map<string, number> | undefined> {
+  async #targetsOnceStarted(
+    bundle: string,
+    countsSession: boolean,
+  ): Promise<Map<string, number> | undefined> {
     const { execs } = this.#components;
-    const calls = () => execs.probesIn(this.#id).length + Number(execs.isSessionStarting(this.#id));
+    const calls = () =>
+      execs.probesIn(this.#id).length + Number(countsSession && execs.isSessionStarting(this.#id));
     const callsBefore = calls();
     const targets = new Map<string, number>();
     for (const { execId, pid } of await execs.unclaimedIn(bundle)) {
