@@ -100,10 +100,13 @@ class Probe {
    */
   async #cancelWithChildren(bundle: string): Promise<void> {
     const { cri, execs } = this.#components;
-    const { waitForExec } = await taskCalls();
+    const { deleteExec, waitForExec } = await taskCalls();
     let polls = 0;
     const check = () => this.#targetsOnceStarted(bundle, polls++ < SESSION_POLLS_MAX);
     const targets = (await execs.poll(check)) ?? [];
+    // The pid file appears before the shim has finished the start. The shim refuses to delete a
+    // running exec, but only once the start is finished, so the refusal is awaited.
+    await Promise.all([...targets].map(([execId]) => deleteExec(cri, this.#id, execId)));
     if (this.#hasAnswer) return;
     const found = new AbortController();
     const deaths = [...targets].map(async ([execId, target]) => {
