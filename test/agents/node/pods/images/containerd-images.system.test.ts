@@ -17,6 +17,9 @@ import type { ImageStore } from '../../../../../agents/node/pods/images/store.ts
 import type { PullProgress } from '../../../../../agents/node/pods/ports.ts';
 import { createContainerdImages } from '../../../../../agents/node/pods/runtime/containerd/containerd-images.ts';
 import { ContainerdRuntime } from '../../../../../agents/node/pods/runtime/containerd/containerd-runtime.ts';
+import { NativeApi } from '../../../../../agents/node/pods/runtime/containerd/images/native-api.ts';
+import { writeContent } from '../../../../../agents/node/pods/runtime/containerd/images/write-content.ts';
+import { systemClock } from '../../../../../src/lib/clock.ts';
 import { runCommand } from '../../../../../src/lib/linux/command.ts';
 import {
   PINNED_SANDBOX_IMAGE,
@@ -52,9 +55,21 @@ for (const daemon of ['newest', 'oldest'] as const) {
     });
     const node = { containerd, runtime, store: createContainerdImages(containerd) };
     await storeConformance(t, node.store);
+    await t.test('content: a lease keeps a blob that was there before', (t) => checkLease(t, node));
     await t.test('archives: all that Docker loads', (t) => checkArchives(t, node));
     await t.test('pulls: progress, silence, and discarded layers', (t) => checkPulls(t, node));
     await t.test('sandbox: a stand-in runs, and is shown to nobody', (t) => checkStandIn(t, node));
+  });
+}
+
+async function checkLease(t: Test, { runtime }: Node): Promise<void> {
+  const api = new NativeApi(runtime.cri, systemClock);
+  const bytes = [Buffer.from('shared')];
+  await writeContent(api, bytes, await api.lease('earlier', signal));
+  await api.withLease(signal, async (lease) => {
+    const { digest } = await writeContent(api, bytes, lease);
+    await api.release({ id: 'earlier', sync: true }, signal);
+    t.ok((await api.contentFiles(signal)).fileOf(digest));
   });
 }
 
@@ -75,7 +90,10 @@ async function checkArchives(t: Test, { containerd, store, runtime }: Node): Pro
   await t.rejects(load(await tarOf('file')), /neither manifest.json nor index.json/);
   await containerd.restart();
   t.equal((await store.find('team/multi:1', signal))?.id, ids[1], 'a failed load takes no name');
-  t.match(await store.find(unnamed.ids[0] ?? '', signal), { architecture: 'riscv64', tags: { length: 0 } });
+  t.match(await store.find(unnamed.ids[0] ?? '', signal), {
+    architecture: 'riscv64',
+    tags: { length: 0 },
+  });
   t.equal((await containerd.ctr(['leases', 'ls', '--quiet'])).trim(), '');
 }
 

@@ -3,8 +3,8 @@
  * all that it stores for the pull to that lease, where it can be polled.
  */
 
-import { ConnectError } from '@connectrpc/connect';
 import { sleep } from '../../../../../../src/lib/async.ts';
+import { messageOf } from '../../../../../../src/lib/errors.ts';
 import {
   DEFAULT_REGISTRY,
   parseImageName,
@@ -77,9 +77,9 @@ async function watchedPull(
     const pulling = cri.images.pullImage(request, { ...lease, signal });
     return await Promise.race([pulling.then(() => ({ kind: 'pulled' }) as const), untilOverdue()]);
   } catch (error) {
-    if (!(error instanceof ConnectError) || !PULL_FAILED.test(error.rawMessage)) throw error;
+    if (lease.signal.aborted || !PULL_FAILED.test(messageOf(error))) throw error;
     await observe();
-    return { kind: 'failed', message: error.rawMessage.replace(PULL_FAILED, '') };
+    return { kind: 'failed', message: messageOf(error).replace(PULL_FAILED, '') };
   } finally {
     ended.abort();
   }

@@ -28,17 +28,20 @@ export async function writeContent(
         yield { action: WriteAction.WRITE, ref, offset, data };
         offset += BigInt(data.length);
       }
+      written = { digest: `sha256:${hash.digest('hex')}`, size: offset };
+      // If containerd has the blob already, it refuses the commit and does not lease the blob. Its
+      // garbage collection could then delete that blob before the image refers to it.
+      const resource = { id: written.digest, type: 'content' };
+      await api.leases.addResource({ id: lease.id, resource }, lease);
     } catch (error) {
       failure = error;
       return;
     }
-    written = { digest: `sha256:${hash.digest('hex')}`, size: offset };
     yield { action: WriteAction.COMMIT, ref, offset, total: offset, expected: written.digest };
   }
   const send = async () => {
     for await (const _answer of api.content.write(requests(), lease));
   };
-  // containerd adds a blob that it has already to the lease too.
   await send()
     .catch(ignoring(Code.AlreadyExists))
     .catch((error: unknown) => {
