@@ -26,7 +26,7 @@ const POLL_MS = 500;
 /** The host that containerd asks for images of the default registry. */
 const DEFAULT_REGISTRY_HOST = `registry-1.${DEFAULT_REGISTRY}`;
 /** Begins the message of every failure that may be the registry's. */
-const PULL_FAILED = /^failed to pull and unpack image "[^"]*": /;
+const PULL_FAILED = /^(?:failed to pull and unpack image "[^"]*"|get image config descriptor): /;
 const IMAGE_TYPE = /^application\/vnd\.(?:oci|docker)\./;
 
 /** Rejects if containerd itself fails, and when the signal fires. */

@@ -24,6 +24,7 @@ type Failure = {
   readonly answered: boolean;
 };
 
+const LOGIN_FAILED = 'failed to authorize: ';
 const RUNTIME = 'containerd';
 /** Short, because Skein may have no way to the registry. */
 const ASK_MS = 5_000;
@@ -38,6 +39,9 @@ export async function explainPull(
   const proxy = proxyOfPull(name, await daemonProxy(api.cri, signal));
   const first = outcomeOfFailedPull({ message, answered, proxy, runtime: RUNTIME });
   if (first.kind === 'unreachable') {
+    // containerd posts the credentials to the token service, which may drop the connection for odd ones.
+    if (auth !== undefined && !first.answered && message.includes(LOGIN_FAILED))
+      return { ...first, mayBeProvoked: true };
     if (!first.mayBeProvoked || auth === undefined || !isServerError(message)) return first;
     // If the registry accepts the login, its own server error is not caused by the credentials.
     return { ...first, mayBeProvoked: !(await ask(api, failure, signal))?.isLoggedIn };
@@ -47,9 +51,11 @@ export async function explainPull(
   const second = outcomeOfError(error);
   if (second.kind === 'refused')
     return { ...first, message: `${first.message}; asked again: ${error.detail}` };
-  // The first answer has come, so silence, a rate limit or a failure of Skein's own proxy does not
-  // explain that answer.
-  if (error.hop !== 'server' || error.kind !== 'answered' || second.limited) return first;
+  // The first answer has come, so silence or a rate limit does not explain that answer. Of a proxy's
+  // own answers, only a block by the proxy that containerd uses too explains it.
+  const isBlocked = error.proxy === proxy && error.status === 403;
+  if (error.kind !== 'answered' || second.limited || (error.hop !== 'server' && !isBlocked))
+    return first;
   return { ...second, message: `${first.message}; asked again: ${second.message}` };
 }
 
