@@ -3,9 +3,12 @@
 import t from 'tap';
 import { TestCluster, waitFor } from './support/cluster.ts';
 import { SKEIN } from './support/program.ts';
+import { testRuntimes } from './support/runtimes.ts';
 
 const WORKER = 'node2';
-const KEPT = `/var/lib/docker/skein-logs-${WORKER}`;
+const isOnDocker = testRuntimes({}).runtimes?.['all'] !== 'containerd';
+const LOG_ROOT = isOnDocker ? '/var/lib/docker' : '/var/log';
+const KEPT = `${LOG_ROOT}/skein-logs-${WORKER}`;
 
 const cluster = await TestCluster.start(t, { name: 'logs-kept', nodes: 1, workers: 1 });
 
@@ -81,6 +84,6 @@ await t.test(
     await cluster.onHost(WORKER, [SKEIN, 'uninstall', '--yes', '--keep-data']);
     t.match(await files(), /0\.log\.gz/, 'they are among the data that --keep-data keeps');
     await cluster.onHost(WORKER, [SKEIN, 'reset', '--yes']);
-    t.notMatch(await onWorker('ls /var/lib/docker'), 'skein');
+    t.notMatch(await onWorker(`ls ${LOG_ROOT}`), 'skein-logs');
   },
 );

@@ -32,6 +32,7 @@ const image = await buildDebianImage(/image: (\S+)/.exec(manifest)?.[1] ?? '', {
 const cluster = await TestCluster.start(t, {
   name: 'shipping',
   nodes: 1,
+  runtimes: { all: 'docker' },
   flags: ['--container-log-max-mib=1'],
 });
 await cluster.load(image);
