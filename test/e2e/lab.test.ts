@@ -176,6 +176,7 @@ t.test('lab: errors name what is wrong and what to do', async (t) => {
     '--dockerd',
     'node1=/usr/sbin/dockerd',
   ]);
+  await refused(t, /exists with --runtime node1=docker/, [...again, '--runtime', 'containerd']);
   await refused(t, /without --containerd-store node1/, [...again, '--containerd-store', 'node1']);
   for (const nodes of ['0', '-1', '51', 'x', '1.5', '']) {
     await refused(t, /nodes/, ['up', '--nodes', nodes, '--name', A]);

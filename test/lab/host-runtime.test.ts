@@ -58,13 +58,21 @@ t.test('lab: hosts with the same runtimes share a line', async (t) => {
       { host: 'node2', runtime: 'containerd' },
       { host: 'node3', runtime: 'docker' },
       { host: 'node4', runtime: 'containerd' },
+      { host: 'node5', runtime: 'containerd' },
       { host: 'witness' },
     ],
-    { node1: crun, node2: crun, node3: crun, node4: { name: 'runc', why: 'crun fails' } },
+    {
+      node1: crun,
+      node2: crun,
+      node3: crun,
+      node4: { name: 'runc', why: 'crun fails' },
+      node5: { name: 'runc' },
+    },
   );
   t.strictSame(lines, [
     'runtime: Docker with crun on node1, node3',
     'runtime: containerd with crun on node2',
     'runtime: containerd with runc on node4, because crun fails',
+    'runtime: containerd with runc on node5',
   ]);
 });
