@@ -93,7 +93,8 @@ const bearer = await startRegistry(classic.host.netns, {
   images: ['team/token:1'],
 });
 t.teardown(() => bearer.stop());
-const newLayer = () => tarOf(randomBytes(4).toString('hex'), randomBytes(200_000));
+const LAYER_BYTES = 200_000;
+const newLayer = () => tarOf(randomBytes(4).toString('hex'), randomBytes(LAYER_BYTES));
 const expireBlobs = () => rm(`${directory}/blobs`, { recursive: true, force: true });
 t.beforeEach(() => rm(path, { force: true }));
 
@@ -234,7 +235,10 @@ for (const { daemon, host, runtime, store, peers, pull } of all) {
       { ...deps, wanted: () => ['wanted:1', SANDBOX_IMAGE] },
       { ageMsMin: 0 },
     );
-    t.ok((await collector.collectNow(signal)).bytes > 1_000_000);
+    const before = await store.list(signal);
+    const freed = await collector.collectNow(signal);
+    t.equal(freed.images, before.length - 3);
+    t.ok(freed.bytes > 3 * LAYER_BYTES, 'at least the three images of this test');
     const left = (await store.list(signal)).map(({ tags }) => tags.toSorted()[0]);
     t.same(left.sort(), ['app:1', SANDBOX_IMAGE, 'wanted:1']);
   });

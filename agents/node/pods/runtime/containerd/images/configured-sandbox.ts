@@ -31,7 +31,7 @@ export function configFileIn(args: readonly string[]): string | undefined {
 }
 
 /** Reads the output of `containerd config dump`. Pure. */
-export function sandboxImageIn(dump: string): string | undefined {
+function sandboxImageIn(dump: string): string | undefined {
   return /\.pinned_images\]\n[^[]*?^\s*sandbox = ['"](.+)['"]$/m.exec(dump)?.[1];
 }
 
