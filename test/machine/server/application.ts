@@ -3,8 +3,10 @@
 import type { V1PodList } from '@kubernetes/client-node';
 import type { Test } from 'tap';
 import { runCommand } from '../../../src/lib/linux/command.ts';
-import { isReady } from '../../e2e/support/pods.ts';
+import { isReady, script } from '../../e2e/support/pods.ts';
+import { RUNTIMES } from '../support/runtimes.ts';
 import { eventually, type Server } from '../support/server.ts';
+import { startPod } from './pods.ts';
 
 const deployment = (name: string): string => `
 apiVersion: apps/v1
@@ -37,7 +39,18 @@ spec:
 export async function application(t: Test, server: Server): Promise<void> {
   await deploy(t, server);
   const profile = await server.inPod('deployment/web', 'cat /proc/1/attr/current');
-  t.equal(profile, 'docker-default (enforce)', 'AppArmor confines the pod');
+  t.equal(
+    profile,
+    `${RUNTIMES[server.runtimeName].profile} (enforce)`,
+    'AppArmor confines the pod',
+  );
+  const containers = [script('echo out; echo err >&2; exec sleep 10000')];
+  await startPod(t, server, { name: 'talker', containers });
+  const lines = await eventually('two lines in the log', async () => {
+    const found = (await server.kubectl(['logs', 'talker'])).trim().split('\n');
+    return found.length > 1 && found;
+  });
+  t.strictSame(lines.sort(), ['err', 'out'], 'kubectl logs has both streams');
 }
 
 /** Creates the application unless it exists, and checks it as `checkAnswers` does. */

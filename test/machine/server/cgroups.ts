@@ -1,12 +1,21 @@
-/** Pods in cgroup v2 with Docker's systemd driver: limits, OOM kills, resizes, swap, namespaces. */
+/** Pods in cgroup v2: limits, OOM kills, resizes, usage, swap, namespaces. */
 
 import { dirname } from 'node:path';
 import type { V1Pod } from '@kubernetes/client-node';
 import type { Test } from 'tap';
 import { idle, script } from '../../e2e/support/pods.ts';
 import type { Guest } from '../support/guest.ts';
+import { RUNTIMES } from '../support/runtimes.ts';
 import { eventually, type Server } from '../support/server.ts';
 import { hasRestarted, startPod } from './pods.ts';
+
+type ContainerStats = {
+  readonly cpu: { readonly usageCoreNanoSeconds: number };
+  readonly memory: { readonly workingSetBytes: number };
+};
+type Summary = {
+  readonly pods: { readonly podRef: { readonly uid: string }; containers: ContainerStats[] }[];
+};
 
 const MIB = 1024 * 1024;
 const resources = { limits: { cpu: '500m', memory: '32Mi' } };
@@ -24,8 +33,12 @@ export async function limits(t: Test, server: Server): Promise<void> {
   const { guest } = server;
   const pod = await startPod(t, server, { name: 'limited', containers: [idle({ resources })] });
   const scope = await cgroupOf(guest, containerOf(pod));
-  const uid = pod.metadata?.uid?.replaceAll('-', '_');
-  t.equal(dirname(scope), `/sys/fs/cgroup/kubepods.slice/kubepods-pod${uid}.slice`);
+  const uid = pod.metadata?.uid ?? '';
+  const parent =
+    (await guest.run(RUNTIMES[server.runtimeName].groupDriver)) === 'systemd'
+      ? `kubepods.slice/kubepods-pod${uid.replaceAll('-', '_')}.slice`
+      : `kubepods/pod${uid}`;
+  t.equal(dirname(scope), `/sys/fs/cgroup/${parent}`);
   const expected = { memory: 32 * MIB, cpu: '50000 100000' };
   await checkLimits(t, guest, { scope, ...expected });
   // As nearly every `apt install` does. systemd then writes the values that it knows.
@@ -82,27 +95,52 @@ export async function resize(t: Test, server: Server): Promise<void> {
   }
 }
 
+export async function usage(t: Test, server: Server): Promise<void> {
+  const { guest } = server;
+  const containers = [script(HOLDS_MEMORY, { resources })];
+  const pod = await startPod(t, server, { name: 'measured', containers });
+  await eventually('the pod to fill its memory', () => server.inPod('measured', 'ls /tmp/full'));
+  const scope = await cgroupOf(guest, containerOf(pod));
+  const cpuNanoSeconds = async () =>
+    1000 * Number(await guest.run(`sed -n 's/^usage_usec //p' ${scope}/cpu.stat`));
+  const before = await cpuNanoSeconds();
+  const path = `/api/v1/nodes/${guest.plan.name}/proxy/stats/summary`;
+  const { cpu, memory } = await eventually(
+    'a summary that is newer than that reading',
+    async () => {
+      const { pods } = JSON.parse(await server.kubectl(['get', '--raw', path])) as Summary;
+      const found = pods.find(({ podRef }) => podRef.uid === pod.metadata?.uid)?.containers[0];
+      if (found && found.cpu.usageCoreNanoSeconds >= before) return found;
+      throw new Error(JSON.stringify(found));
+    },
+  );
+  t.ok(cpu.usageCoreNanoSeconds <= (await cpuNanoSeconds()), "the CPU time is the kernel's");
+  const mib = memory.workingSetBytes / MIB;
+  t.ok(mib > 16 && mib < 24, `a container that holds 16 MiB has a working set of ${mib} MiB`);
+}
+
 export async function swap(t: Test, server: Server): Promise<void> {
   const { guest } = server;
   await guest.run('fallocate --length 128M /swap; chmod 600 /swap; mkswap /swap; swapon /swap');
-  t.teardown(() => guest.run('docker rm --force plain; swapoff /swap; rm /swap'));
-  const swappedBytes = async (container: string): Promise<number> => {
-    const isFull = `docker exec ${container} ls /tmp/full`;
-    await eventually('the container to fill its memory', () => guest.run(isFull));
-    const scope = await cgroupOf(guest, container);
+  t.teardown(() => guest.run('systemctl stop plain; swapoff /swap; rm /swap /tmp/full'));
+  const swappedBytes = async (group: string): Promise<number> => {
     // The write fails when less than that could be reclaimed.
-    const reclaim = `echo 64M >${scope}/memory.reclaim || :`;
-    return Number(await guest.run(`${reclaim}; cat ${scope}/memory.swap.current`));
+    const reclaim = `echo 64M >${group}/memory.reclaim || :`;
+    return Number(await guest.run(`${reclaim}; cat ${group}/memory.swap.current`));
   };
-  await guest.run(`docker run -d --name plain --network none busybox sh -c '${HOLDS_MEMORY}'`);
-  t.ok((await swappedBytes('plain')) > 8 * MIB, 'a container that is no pod is swapped out');
+  await guest.run(`systemd-run --unit plain sh -c '${HOLDS_MEMORY}'`);
+  await eventually('the service to fill its memory', () => guest.run('ls /tmp/full'));
+  const plain = await swappedBytes('/sys/fs/cgroup/system.slice/plain.service');
+  t.ok(plain > 8 * MIB, 'a process that is in no pod is swapped out');
   for (const [name, requests] of [
     ['best-effort', {}],
     ['burstable', { memory: '32Mi' }],
   ] as const) {
     const containers = [script(HOLDS_MEMORY, { resources: { requests } })];
     const pod = await startPod(t, server, { name, containers });
-    t.equal(await swappedBytes(containerOf(pod)), 0, `a ${name} pod without a limit is not`);
+    await eventually('the pod to fill its memory', () => server.inPod(name, 'ls /tmp/full'));
+    const scope = await cgroupOf(guest, containerOf(pod));
+    t.equal(await swappedBytes(scope), 0, `a ${name} pod without a limit is not`);
   }
 }
 
@@ -137,12 +175,10 @@ async function checkLimits(t: Test, guest: Guest, { scope, memory, cpu }: Limits
 }
 
 function containerOf({ status }: V1Pod): string {
-  return status?.containerStatuses?.[0]?.containerID?.replace('docker://', '') ?? '';
+  return status?.containerStatuses?.[0]?.containerID?.replace(/^\w+:\/\//, '') ?? '';
 }
 
-/** Returns the folder of a container's scope. Under crun its processes are in a child of that. */
-async function cgroupOf(guest: Guest, container: string): Promise<string> {
-  const pid = `$(docker inspect --format '{{.State.Pid}}' ${container})`;
-  const path = await guest.run(`cut -d: -f3- /proc/${pid}/cgroup`);
-  return `/sys/fs/cgroup${path.replace(/\/container$/, '')}`;
+/** Returns the folder of a container's cgroup. Under crun its processes may be in a child of that. */
+function cgroupOf(guest: Guest, container: string): Promise<string> {
+  return guest.run(`find /sys/fs/cgroup/kubepods* -name '*${container}*' -prune | grep .`);
 }

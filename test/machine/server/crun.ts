@@ -6,14 +6,14 @@ import { join } from 'node:path';
 import type { Test } from 'tap';
 import { runCommand } from '../../../src/lib/linux/command.ts';
 import { idle } from '../../e2e/support/pods.ts';
-import { GUEST_DEADLINE_MS } from '../support/guest.ts';
+import { GUEST_DEADLINE_MS, type Guest } from '../support/guest.ts';
 import { eventually, type Server } from '../support/server.ts';
 import { startPod } from './pods.ts';
 
 const DOWNLOAD = join(import.meta.dirname, '../../../scripts/lib/download-debian.sh');
 
-export async function switchToCrun(t: Test, server: Server): Promise<void> {
-  const { guest } = server;
+/** Installs Debian's package, which this machine downloads for the guest. */
+export async function installCrun(t: Test, guest: Guest): Promise<void> {
   const folder = await mkdtemp(join(tmpdir(), 'skein-crun-'));
   t.teardown(() => rm(folder, { recursive: true }));
   const download = [folder, 'amd64', 'crun', 'libyajl2'];
@@ -25,7 +25,11 @@ export async function switchToCrun(t: Test, server: Server): Promise<void> {
     );
   }
   await guest.run('dpkg --install /srv/crun/*.deb');
+}
 
+export async function switchToCrun(t: Test, server: Server): Promise<void> {
+  const { guest } = server;
+  await installCrun(t, guest);
   const { stdout } = await guest.tryRun('skein doctor');
   const settings = /"default-runtime".*/.exec(stdout)?.[0];
   const command = /then: (systemctl \w+ docker)/.exec(stdout)?.[1];

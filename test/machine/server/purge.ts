@@ -1,6 +1,7 @@
 /** `apt purge skein` on a running node. It is the last suite. */
 
 import type { Test } from 'tap';
+import { RUNTIMES } from '../support/runtimes.ts';
 import type { Server } from '../support/server.ts';
 import { deploy } from './application.ts';
 
@@ -11,8 +12,8 @@ const TRACES = {
     "find / /run -xdev -iname '*skein*' -prune ! -path /srv/skein.deb ! -path '*/.kube/cache/discovery/*'",
   cgroups: "find /sys/fs/cgroup \\( -name 'kubepods*' -o -name 'skein*' \\) -prune",
   units: "systemctl list-units --all --no-legend 'skein*' 'kubepods*'",
-  containers: 'docker ps --all --quiet',
-  processes: 'pidof httpd unbound haproxy || :',
+  logs: 'find /var/log/pods /var/log/containers -mindepth 1 2>/dev/null || :',
+  processes: 'pidof httpd unbound haproxy containerd-shim-runc-v2 || :',
   rules: 'nft list tables | grep skein || :',
   interfaces: 'ip -oneline link | grep -E "skein|veth" || :',
   mounts: 'grep skein /proc/mounts || :',
@@ -21,13 +22,15 @@ const TRACES = {
 
 export async function purge(t: Test, server: Server): Promise<void> {
   const { guest } = server;
+  const { containers, echoWorks } = RUNTIMES[server.runtimeName];
+  const traces = Object.entries({ ...TRACES, containers });
   await deploy(t, server);
-  for (const [kind, command] of Object.entries(TRACES)) {
+  for (const [kind, command] of traces) {
     t.not(await guest.run(command), '', `a running node has ${kind}`);
   }
   await guest.run('DEBIAN_FRONTEND=noninteractive apt-get purge -y skein');
-  for (const [kind, command] of Object.entries(TRACES)) {
+  for (const [kind, command] of traces) {
     t.equal(await guest.run(command), '', `no ${kind} are left`);
   }
-  t.equal(await guest.run('docker run --rm busybox echo works'), 'works', 'Docker stays');
+  t.equal(await guest.run(echoWorks), 'works', 'the runtime stays, with its images');
 }

@@ -1,24 +1,26 @@
-/** Restarts of the services `skein` and `docker`. */
+/** Restarts of the services `skein`, `docker` and `containerd`. */
 
 import type { Test } from 'tap';
+import { idle } from '../../e2e/support/pods.ts';
+import { RUNTIMES } from '../support/runtimes.ts';
 import { eventually, type Server } from '../support/server.ts';
 import { checkAnswers, deploy } from './application.ts';
-import { hasRestarted, startDatabase } from './pods.ts';
+import { hasRestarted, startDatabase, startPod } from './pods.ts';
 
 const MAIN_PID = 'systemctl show --value --property=MainPID skein';
-const PROCESSES = "docker inspect --format '{{.Name}} {{.State.StartedAt}}' $(docker ps -q) | sort";
 
 export async function restartSkein(t: Test, server: Server): Promise<void> {
   const { guest } = server;
   await deploy(t, server);
-  const containers = await guest.run(PROCESSES);
+  const { processes } = RUNTIMES[server.runtimeName];
+  const containers = await guest.run(processes);
   for (const verb of ['restart', 'kill --kill-whom=main --signal=KILL']) {
     const before = await guest.run(MAIN_PID);
     await guest.run(`systemctl ${verb} skein`);
     const isNew = async () => ![before, '0'].includes(await guest.run(MAIN_PID));
     await eventually('a new process of the service', isNew);
     await checkAnswers(t, server);
-    t.equal(await guest.run(PROCESSES), containers, `containers outlast systemctl ${verb}`);
+    t.equal(await guest.run(processes), containers, `containers outlast systemctl ${verb}`);
   }
 }
 
@@ -37,4 +39,17 @@ export async function restartDocker(t: Test, server: Server): Promise<void> {
   await server.ready();
   await checkAnswers(t, server);
   t.equal(await guest.run(MAIN_PID), node, 'the node has run all the time');
+}
+
+export async function restartContainerd(t: Test, server: Server): Promise<void> {
+  const { guest } = server;
+  await deploy(t, server);
+  const { processes } = RUNTIMES.containerd;
+  const [node, containers] = [await guest.run(MAIN_PID), await guest.run(processes)];
+  await guest.run('systemctl restart containerd');
+  await server.ready();
+  await checkAnswers(t, server);
+  t.equal(await guest.run(processes), containers, 'containers outlast the restart');
+  await startPod(t, server, { name: 'later', containers: [idle()] });
+  t.equal(await guest.run(MAIN_PID), node, 'the same process of the node starts a new pod');
 }

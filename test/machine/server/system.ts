@@ -5,10 +5,12 @@ import { AS_USER, type Server } from '../support/server.ts';
 
 const DOCKER = "docker info --format '{{.CgroupDriver}} {{.CgroupVersion}} {{.SecurityOptions}}'";
 
-export async function system(t: Test, { guest, welcome }: Server): Promise<void> {
+export async function system(t: Test, { guest, runtimeName, welcome }: Server): Promise<void> {
   t.equal(await guest.run('cat /proc/1/comm'), 'systemd', 'systemd is init');
   t.equal(await guest.run('stat --file-system --format=%T /sys/fs/cgroup'), 'cgroup2fs');
-  t.match(await guest.run(DOCKER), /^systemd 2 .*name=apparmor/, 'Docker uses all three');
+  if (runtimeName === 'docker') {
+    t.match(await guest.run(DOCKER), /^systemd 2 .*name=apparmor/, 'Docker uses all three');
+  }
 
   t.match(welcome, /node1 is Ready.*skein join \S{20}/s, 'skein up prints the next steps');
   t.equal(

@@ -8,7 +8,7 @@ import { createState, readState } from '../../../src/lab/state.ts';
 import { messageOf } from '../../../src/lib/errors.ts';
 import { Guest } from './guest.ts';
 import { imageOf, RECIPES } from './images.ts';
-import { installSkein } from './install.ts';
+import { IMAGE_ARCHIVE, installSkein } from './install.ts';
 import { KERNELS, type Kernel, MEMORY_MIB } from './kernels.ts';
 
 const GUEST = 'the name of a lab, for its first host, or such as mine/node2';
@@ -34,7 +34,7 @@ program
 
 program
   .command('install')
-  .description('installs the package, and loads the test images into Docker')
+  .description(`installs the package; the test images go to Docker, or to ${IMAGE_ARCHIVE}`)
   .argument('<guest>', GUEST)
   .argument('[package]', 'a .deb; by default one is built from this checkout')
   .action(async (name: string, file?: string) => installSkein(await open(name), file));

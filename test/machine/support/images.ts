@@ -14,9 +14,15 @@ export type Recipe = keyof typeof INPUTS;
 const ROOT = join(import.meta.dirname, '../../..');
 const CACHE = '/var/cache/skein-test/machine';
 const BUILD_DEADLINE_MS = 90 * 60_000;
+const SERVER_INPUTS = [
+  'test/machine/recipes/server-root.sh',
+  'scripts/lib/debian-roots.sh',
+  'scripts/packaging/control',
+] as const;
 /** What each recipe reads of the repository. */
 const INPUTS = {
-  debian: ['scripts/lib/debian-roots.sh', 'scripts/packaging/control'],
+  debian: SERVER_INPUTS,
+  containerd: SERVER_INPUTS,
   'user-mode-linux': ['scripts/lib/testing-apt.sh'],
   selinux: [],
   arm64: ['scripts/lib/testing-apt.sh', 'scripts/packaging/control'],

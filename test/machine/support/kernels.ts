@@ -11,6 +11,7 @@ export type Kernel = keyof typeof BOOTS;
 /** For each kernel: the recipe of its root disk, and what runs it. */
 const BOOTS = {
   'user-mode-linux': { root: 'debian', command: withAppArmor },
+  containerd: { root: 'containerd', command: withAppArmor },
   selinux: { root: 'selinux', command: withSeLinux },
   debian: { root: 'debian', command: qemuAmd64 },
   arm64: { root: 'arm64', command: qemuArm64 },

@@ -3,14 +3,16 @@
 import { writeFile } from 'node:fs/promises';
 import type { V1Node, V1Pod } from '@kubernetes/client-node';
 import type { Test } from 'tap';
+import type { RuntimeName } from '../../../agents/node/pods/ports.ts';
 import type { LabPlan } from '../../../src/lab/plan.ts';
 import { builtPackage } from '../../e2e/support/built-package.ts';
 import { TestCluster, waitFor } from '../../e2e/support/cluster.ts';
 import { startEmptyLab } from '../../e2e/support/empty-lab.ts';
 import { choose } from '../../e2e/support/suites.ts';
 import { GUEST_DEADLINE_MS, Guest } from './guest.ts';
-import { installSkein } from './install.ts';
+import { IMAGE_ARCHIVE, installSkein } from './install.ts';
 import type { Kernel } from './kernels.ts';
+import { runtimeOf } from './runtimes.ts';
 
 type ServerOptions = {
   /** Names the lab. */
@@ -28,12 +30,14 @@ const ADD_USER = "useradd -m ada; echo 'ada ALL=(ALL) NOPASSWD: ALL' >/etc/sudoe
 /** kubectl runs on this machine, which is faster; all else goes through `guest`. */
 export class Server extends TestCluster {
   readonly guest: Guest;
+  readonly runtimeName: RuntimeName;
   /** What `skein up` has printed. */
   welcome = '';
 
-  private constructor(plan: LabPlan, guest: Guest) {
+  private constructor(plan: LabPlan, guest: Guest, runtime: RuntimeName) {
     super(plan.name, plan);
     this.guest = guest;
+    this.runtimeName = runtime;
   }
 
   /** Boots a guest in a new lab, installs the package and starts a node; all is removed with `t`. */
@@ -41,13 +45,14 @@ export class Server extends TestCluster {
     t.setTimeout(0);
     const { plan } = await startEmptyLab(t, name, 1);
     const guest = await Guest.open(name, 'node1', kernel);
-    const server = new Server(plan, guest);
     await Promise.all([guest.powerOn(memoryMib), builtPackage()]);
+    const server = new Server(plan, guest, await runtimeOf(guest));
     // In a slow boot the wait for the network times out. Only later failures can be Skein's.
     await guest.run('systemctl reset-failed');
     await installSkein(guest);
     await guest.run(ADD_USER);
     server.welcome = await guest.type(`${AS_USER} sudo skein up`);
+    if (server.runtimeName === 'containerd') await guest.run(`skein image load ${IMAGE_ARCHIVE}`);
     await writeFile(server.kubeconfig, await guest.run('cat /home/ada/.kube/config'));
     return server;
   }
