@@ -12,6 +12,7 @@ import { maybeFindProgram } from '../../lib/linux/find-program.ts';
 import { installCommand } from '../../lib/linux/packages.ts';
 import { exists } from '../../lib/missing-files.ts';
 import { hasSystemd } from '../node-process.ts';
+import { CONFIG, howToSetOption, readContainerdConfig } from './containerd-options.ts';
 import { CRUN_GAIN, faultOf, hasHybridCgroups, versionOfCrun } from './crun.ts';
 import { type Finding, failure, isRoot, notTried, orElse, warning } from './finding.ts';
 
@@ -24,11 +25,12 @@ export type Expectations = {
   /** The network that pods should get; undefined while the directory has none. */
   readonly network: string | undefined;
   readonly hasSystemd: boolean;
+  /** The text of containerd's configuration file. */
+  readonly config: string;
 };
 
 const DEADLINE_MS = 10_000;
 const TRIAL_DEADLINE_MS = 60_000;
-const CONFIG = '/etc/containerd/config.toml';
 const RESTART = 'then: systemctl restart containerd';
 
 /** Never rejects. A missing socket is reported by the prerequisites, not here. */
@@ -51,6 +53,7 @@ export async function checkContainerd(socketPath: string, confDir: string): Prom
     isSameConfDir: (await resolve(facts.settings.cni?.confDir)) === (await resolve(confDir)),
     network: (await readConfig(confDir).catch(() => undefined))?.name,
     hasSystemd: hasSystemd(),
+    config: await readContainerdConfig(),
   });
 }
 
@@ -58,7 +61,7 @@ export function evaluateContainerd(facts: ContainerdFacts, expected: Expectation
   const { version, settings, groupDriver, handler, pluginDirectories, network } = facts;
   const { confDir, isSameConfDir } = expected;
   const own = settings.cni?.confDir;
-  return orElse(
+  const findings = orElse(
     [
       !isSameConfDir &&
         failure(
@@ -72,12 +75,6 @@ export function evaluateContainerd(facts: ContainerdFacts, expected: Expectation
           `containerd has loaded ${network ? `the network "${network}"` : 'no network'} instead of "${expected.network}"`,
           `remove the files of other networks from ${confDir}, ${RESTART}`,
         ),
-      expected.hasSystemd &&
-        groupDriver !== 'systemd' &&
-        warning(
-          'containerd manages cgroups beside systemd, which at a shutdown may kill containers before their pods have stopped',
-          `drain the node, set SystemdCgroup = true in the options of the runtime ${handler.name} in ${CONFIG}, and reboot`,
-        ),
       !expected.hasSystemd &&
         groupDriver === 'systemd' &&
         failure(
@@ -87,6 +84,14 @@ export function evaluateContainerd(facts: ContainerdFacts, expected: Expectation
     ],
     `version ${version}, with the cgroup driver ${groupDriver} and CNI plugins in ${pluginDirectories.join(', ')}`,
   );
+  if (!expected.hasSystemd || groupDriver === 'systemd') return findings;
+  // Pods work with either driver, and Debian's containerd comes with cgroupfs.
+  const advice = [
+    'optional: Kubernetes recommends the cgroup driver systemd on a machine with systemd;',
+    howToSetOption(expected.config, handler.name, 'SystemdCgroup = true'),
+    'then drain the node, and reboot',
+  ].join('\n');
+  return findings.map((finding) => (finding.level === 'ok' ? { ...finding, advice } : finding));
 }
 
 /** Starts a pod. Finds nothing if containerd does not answer, which `checkContainerd` reports. */
@@ -119,8 +124,8 @@ async function crunAdvice(handler: string, facts: ContainerdFacts): Promise<stri
   const crun = await versionOfCrun(path);
   if (crun === undefined || faultOf(crun, { CgroupDriver: facts.groupDriver })) return undefined;
   return [
-    `optional: ${CRUN_GAIN}. In ${CONFIG}, add this to the options of the runtime ${handler}:`,
-    `BinaryName = ${JSON.stringify(path)}`,
+    `optional: ${CRUN_GAIN};`,
+    howToSetOption(await readContainerdConfig(), handler, `BinaryName = ${JSON.stringify(path)}`),
     `${RESTART} (running pods are not disturbed), and run this again to try it`,
   ].join('\n');
 }

@@ -1,5 +1,6 @@
 import t from 'tap';
 import { evaluateContainerd } from '../../../src/host/doctor/containerd-checks.ts';
+import { howToSetOption } from '../../../src/host/doctor/containerd-options.ts';
 
 const FACTS = {
   version: '2.1.9',
@@ -14,6 +15,7 @@ const EXPECTED = {
   isSameConfDir: true,
   network: 'skein',
   hasSystemd: true,
+  config: '',
 };
 
 t.test(
@@ -23,7 +25,7 @@ t.test(
       [{}, {}, { level: 'ok', detail: /2\.1\.9.*systemd.*\/opt\/cni\/bin/ }],
       [{ network: undefined }, { network: undefined }, { level: 'ok' }],
       [{ network: 'podman' }, {}, { level: 'error', detail: /"podman" instead of "skein"/ }],
-      [{ groupDriver: 'cgroupfs' }, {}, { level: 'warning', remedy: /SystemdCgroup = true/ }],
+      [{ groupDriver: 'cgroupfs' }, {}, { level: 'ok', advice: /SystemdCgroup = true/ }],
       [{}, { hasSystemd: false }, { level: 'error', remedy: /SystemdCgroup = false/ }],
     ] as const) {
       const found = evaluateContainerd({ ...FACTS, ...facts }, { ...EXPECTED, ...expected });
@@ -31,3 +33,20 @@ t.test(
     }
   },
 );
+
+t.test("doctor: the lines for an option fit containerd's configuration file", async (t) => {
+  const runc = 'plugins."io.containerd.grpc.v1.cri".containerd.runtimes.runc';
+  const runc3 = 'plugins."io.containerd.cri.v1.runtime".containerd.runtimes.runc';
+  const type = 'runtime_type = "io.containerd.runc.v2"';
+  for (const [config, lines] of [
+    ['', ['version = 2', `[${runc}]`, type, `[${runc}.options]`]],
+    ['version = 2\n[plugins]\n', [`[${runc}]`, type, `[${runc}.options]`]],
+    [`version = 2\n# [${runc}.options]\n`, [`[${runc}]`, type, `[${runc}.options]`]],
+    [`version = 2\n  [${runc}]\n`, [`[${runc}.options]`]],
+    ['version = 3\n', [`[${runc3}]`, type, `[${runc3}.options]`]],
+    [`version = 3\n  [${runc3.replaceAll('"', "'")}.options]\n`, []],
+  ] as const) {
+    const [, ...toml] = howToSetOption(config, 'runc', 'A = true').split('\n');
+    t.strictSame(toml, [...lines, 'A = true']);
+  }
+});
