@@ -7,7 +7,7 @@
  */
 
 import * as wkt from '@bufbuild/protobuf/wkt';
-import { descriptorsIn, writeModule } from './lib/grpc-modules.ts';
+import { descriptorsIn, keepOnly, writeModule } from './lib/grpc-modules.ts';
 
 const API = 'github.com/containerd/containerd/api';
 const TYPES = ['descriptor', 'mount'];
@@ -52,26 +52,6 @@ for (const [name, calls] of Object.entries(CALLS)) {
   descriptor.dependency = descriptor.dependency
     .map((one) => one.replace(`${API}/types/`, ''))
     .filter((one) => imported.some((proto) => proto.name === one));
-  keepOnly(descriptor, calls);
+  keepOnly(descriptor, calls, UNUSED_FIELDS);
   writeModule(descriptor, options);
-}
-
-function keepOnly(descriptor: wkt.FileDescriptorProto, calls: readonly string[]): void {
-  const used = new Set<string>();
-  const fullName = ({ name }: wkt.DescriptorProto) => `.${descriptor.package}.${name}`;
-  const use = (type: string): void => {
-    const message = descriptor.messageType.find((one) => fullName(one) === type);
-    if (message === undefined || used.has(type)) return;
-    used.add(type);
-    message.field = message.field.filter(({ name }) => !UNUSED_FIELDS.includes(name));
-    message.nestedType = message.nestedType.filter(({ name }) =>
-      message.field.some(({ typeName }) => typeName === `${type}.${name}`),
-    );
-    for (const { typeName } of message.field) use(typeName);
-  };
-  for (const service of descriptor.service) {
-    service.method = service.method.filter(({ name }) => calls.includes(name));
-    for (const { inputType, outputType } of service.method) [inputType, outputType].forEach(use);
-  }
-  descriptor.messageType = descriptor.messageType.filter((one) => used.has(fullName(one)));
 }

@@ -7,7 +7,7 @@
  */
 
 import * as wkt from '@bufbuild/protobuf/wkt';
-import { descriptorsIn, writeModule } from './lib/grpc-modules.ts';
+import { descriptorsIn, keepOnly, writeModule } from './lib/grpc-modules.ts';
 
 const STAGING = 'staging/src/k8s.io/kubelet/pkg/apis';
 /** Output name: the descriptor's file name and package. */
@@ -19,6 +19,34 @@ const SOURCES = {
   dra: ['api.proto', 'k8s.io.kubelet.pkg.apis.dra.v1'],
   'dra-v1beta1': ['api.proto', 'k8s.io.kubelet.pkg.apis.dra.v1beta1'],
 } as const;
+/** Every node with containerd keeps CRI's descriptor in memory, so it has only the calls in use. */
+const CRI_CALLS = [
+  'Version',
+  'RunPodSandbox',
+  'StopPodSandbox',
+  'RemovePodSandbox',
+  'PodSandboxStatus',
+  'ListPodSandbox',
+  'CreateContainer',
+  'StartContainer',
+  'StopContainer',
+  'RemoveContainer',
+  'ListContainers',
+  'ContainerStatus',
+  'UpdateContainerResources',
+  'ReopenContainerLog',
+  'ExecSync',
+  'Exec',
+  'Attach',
+  'Status',
+  'GetContainerEvents',
+  'RuntimeConfig',
+  'ListImages',
+  'ImageStatus',
+  'PullImage',
+  'RemoveImage',
+  'ImageFsInfo',
+];
 const IMPORTED = [wkt.file_google_protobuf_timestamp, wkt.file_google_protobuf_wrappers];
 const OUTPUT = new URL('../agents/node/pods/plugins/generated/', import.meta.url);
 
@@ -33,5 +61,6 @@ for (const [name, [file, protoPackage]] of Object.entries(SOURCES)) {
   descriptor.dependency = descriptor.dependency.filter((one) =>
     imported.some((proto) => proto.name === one),
   );
+  if (name === 'cri') keepOnly(descriptor, CRI_CALLS, ['windows']);
   writeModule(descriptor, { imported, generator, script: 'generate-grpc.ts', directory: OUTPUT });
 }
