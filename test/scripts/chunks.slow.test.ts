@@ -59,6 +59,22 @@ t.test('chunks: the position in a stack is that of the source', async (t) => {
   t.strictSame(sources, ['lazy.ts:6', 'main.ts:6']);
 });
 
+t.test("chunks: a loaded chunk leaves nothing in Node's pool of buffers", async (t) => {
+  const { run } = await built(t, {
+    'main.ts': `const before = Buffer.from('8 bytes.');
+      await import('./lazy.ts');
+      console.log(String(Buffer.from('a').byteOffset - before.byteOffset));`,
+  });
+  t.equal(run('go').stdout, '8\n');
+  t.equal(run('go').stdout, '8\n', 'nor does its saved code');
+});
+
+t.test('chunks: no line ends in the spaces that replace imports and exports', async (t) => {
+  const { root } = await built(t);
+  const padded = (file: string) => / $/m.test(readFileSync(file, 'utf8'));
+  t.strictSame(globSync(`${root}/lib/*.js`).filter(padded), []);
+});
+
 t.test('chunks: code is saved once by a command that succeeds, and then used', async (t) => {
   const { run, saved } = await built(t);
   run('refuse');

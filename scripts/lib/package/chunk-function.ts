@@ -37,11 +37,11 @@ export function chunkFunction(source: string, isEntry: boolean): string {
       }
       if (named.length > 0) imports.push(`const{${named}}=${module};`);
       if (node.specifiers.length === 0) imports.push(`${module};`);
-      replace(node, ';');
+      replace(node, '');
     },
     ExportNamedDeclaration(node) {
       for (const one of node.specifiers) exported.push([nameOf(one.exported), nameOf(one.local)]);
-      replace(node, ';');
+      replace(node, '');
     },
     ImportExpression: (node) => replace({ ...node, end: node.start + 'import'.length }, '$load'),
     MetaProperty: (node) => node.meta.name === 'import' && replace(node, '$meta'),
@@ -54,7 +54,9 @@ export function chunkFunction(source: string, isEntry: boolean): string {
   if (changing) throw new Error(`the export ${changing[0]} changes after its module has run`);
   const head = `(${isEntry ? 'async ' : ''}function(require,$need,$load,$meta){"use strict";`;
   const result = exported.map(([name, local]) => property(name, local));
-  return `${head}${imports.join('')}${edited(source, edits)}\nreturn{${result}}})\n`;
+  // Without a prototype V8 makes the object a dictionary, and keeps no hidden class for each export.
+  const tail = `return{${['__proto__:null', ...result]}}})`;
+  return `${head}${imports.join('')}${edited(source, edits)}\n${tail}\n`;
 }
 
 const nameOf = (node: Identifier | Literal): string =>
@@ -83,13 +85,23 @@ function boundBy(target: AnyNode | null): string[] {
   }
 }
 
-/** Each new text is filled up to the lines of the old one, and to the width of its last line. */
+/**
+ * Each new text is filled up to the lines of the old one, and with spaces up to the column of the
+ * code that follows it. V8 keeps the text in memory, so no line ends in such spaces.
+ */
 function edited(source: string, edits: readonly Edit[]): string {
-  let [result, at] = ['', 0];
+  let [result, at, spaces] = ['', 0, 0];
+  const append = (code: string) => {
+    if (code === '') return;
+    result += code.startsWith('\n') ? code : ' '.repeat(spaces) + code;
+    spaces = 0;
+  };
   for (const { start, end, text } of edits.toSorted((a, b) => a.start - b.start)) {
-    const rest = source.slice(start + text.length, end);
-    result += source.slice(at, start) + text + rest.replace(/.*\n/g, '\n').replace(/./g, ' ');
+    const lines = source.slice(start + text.length, end).split('\n');
+    append(source.slice(at, start) + text + '\n'.repeat(lines.length - 1));
+    spaces += lines.at(-1)?.length ?? 0;
     at = end;
   }
-  return result + source.slice(at);
+  append(source.slice(at));
+  return result;
 }

@@ -4,7 +4,7 @@
  * compiled. This one saves the code after it has run, with the functions that the program needed.
  */
 
-import { readFileSync } from 'node:fs';
+import { closeSync, fstatSync, openSync, readSync } from 'node:fs';
 import { createRequire, getCompileCacheDir } from 'node:module';
 import { basename, join } from 'node:path';
 import { pathToFileURL } from 'node:url';
@@ -38,7 +38,7 @@ export async function runProgram(lib: string, entry: string): Promise<void> {
     if (!specifier.startsWith('./')) return require(specifier);
     const name = specifier.slice('./'.length);
     const url = base + name;
-    const run = code.compile(name, readFileSync(`${lib}/${name}`), url).runInThisContext();
+    const run = code.compile(name, readUnpooled(`${lib}/${name}`), url).runInThisContext();
     exportsOf.set(specifier, (run as ChunkFunction)(require, need, load, { url }));
     return exportsOf.get(specifier);
   };
@@ -103,10 +103,30 @@ class CompiledCode {
   }
 }
 
+/**
+ * `readFileSync` puts small files into Node's pool of buffers. Each small constant that a chunk
+ * allocates there would then keep a slab of 64 KiB alive, full of files that are no longer needed.
+ */
+function readUnpooled(file: string): Buffer {
+  const descriptor = openSync(file, 'r');
+  try {
+    const bytes = Buffer.allocUnsafeSlow(fstatSync(descriptor).size);
+    let length = 0;
+    while (length < bytes.length) {
+      const read = readSync(descriptor, bytes, length, bytes.length - length, length);
+      if (read === 0) break;
+      length += read;
+    }
+    return bytes.subarray(0, length);
+  } finally {
+    closeSync(descriptor);
+  }
+}
+
 /** Undefined for a file that is missing, of another source, torn, or being written. */
 function readCode(file: string, sourceSum: number): Buffer | undefined {
   try {
-    const bytes = readFileSync(file);
+    const bytes = readUnpooled(file);
     const code = bytes.subarray(SUM_BYTES);
     return bytes.readUInt32LE() === crc32(code, sourceSum) ? code : undefined;
   } catch {
