@@ -71,6 +71,15 @@ export function messageOf(error: unknown): string {
   return error instanceof Error ? error.message : String(error);
 }
 
+/**
+ * For an error that a module creates once, while it loads. Its stack would tell nothing, and would
+ * keep the code of the loading modules in memory.
+ */
+export function withoutStack<E extends Error>(error: E): E {
+  error.stack = String(error);
+  return error;
+}
+
 /** True if `error` is an operational error with one of `codes`. */
 export function hasCode(error: unknown, ...codes: readonly ErrorCode[]): error is SkeinError {
   return error instanceof SkeinError && codes.includes(error.code);

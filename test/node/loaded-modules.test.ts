@@ -5,12 +5,16 @@ import t from 'tap';
 
 const source = (path: string) => new URL(`../../src/${path}`, import.meta.url).href;
 
-/** Returns the names of all modules that a process has loaded for the role in `path`. */
+/** Returns the names of all modules and tables that a process has loaded for the role in `path`. */
 function loadedBy(path: string): string[] {
   const script = `
-    import { registerHooks } from 'node:module';
+    import { registerHooks, syncBuiltinESMExports } from 'node:module';
     const loaded = [];
     registerHooks({ resolve: (name, context, next) => (loaded.push(name), next(name, context)) });
+    const fs = process.getBuiltinModule('node:fs');
+    const { readFileSync } = fs;
+    fs.readFileSync = (file, options) => (loaded.push(String(file)), readFileSync(file, options));
+    syncBuiltinESMExports();
     await import('${source('cli/program.ts')}');
     await import('${source('node/node.ts')}');
     await import('${source(path)}');
@@ -29,6 +33,10 @@ t.test(
       loaded.filter((name) => /undici|^(@connectrpc|@bufbuild|libp2p|parse5|re2js)/.test(name)),
       [],
     );
+    t.notOk(
+      loaded.some((name) => name.endsWith('messages.generated.json')),
+      'nor protobuf',
+    );
     const ofSettings =
       /\/access\/(files|jwt|webhooks)\/|\/access\/(admission-config|request-headers)/;
     t.strictSame(
@@ -37,6 +45,15 @@ t.test(
     );
   },
 );
+
+t.test("memory: containerd's adapter loads neither Connect nor Docker's client", async (t) => {
+  const loaded = loadedBy('../agents/node/pods/runtime/containerd/containerd-runtime.ts');
+  t.ok(loaded.includes('@bufbuild/protobuf'), 'libraries are seen');
+  t.strictSame(
+    loaded.filter((name) => /undici|^(@connectrpc|dockerode)/.test(name)),
+    [],
+  );
+});
 
 t.test('memory: a worker loads no library for certificates and tokens', async (t) => {
   const loaded = loadedBy('node/worker/worker.ts');

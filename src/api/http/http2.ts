@@ -12,6 +12,7 @@ import {
 } from 'node:http2';
 import type { TLSSocket } from 'node:tls';
 import { type Clock, systemClock, type Timer } from '../../lib/clock.ts';
+import { withoutStack } from '../../lib/errors.ts';
 import type { LogRefusal } from '../refusal-log.ts';
 import type { HttpRequest } from '../types.ts';
 import { HEAD_BYTES_MAX, HEADERS_MAX } from './head-limits.ts';
@@ -63,7 +64,7 @@ const ABANDONED_BYTES_MAX = (SESSION_MEMORY_MAX * 1e6) / 2;
  */
 const REJECTED_STREAMS_MAX = STREAMS_MAX;
 /** See `destroyStream`. */
-const UNFINISHED = new Error('the stream has ended before its response was written');
+const UNFINISHED = withoutStack(new Error('the stream has ended before its response was written'));
 
 /** The connections of one server. */
 export class Http2Connections {

@@ -7,6 +7,8 @@ import { encodeMessage } from './encode.ts';
 import { envelopeHead } from './envelope.ts';
 import { messageNamed, messageOfKind } from './messages.ts';
 
+type Tags = { readonly metadata: number; readonly items: number };
+
 const LIST_META = 'k8s.io.apimachinery.pkg.apis.meta.v1.ListMeta';
 const LENGTH_DELIMITED = 2;
 
@@ -14,25 +16,24 @@ const LENGTH_DELIMITED = 2;
 export class ListForm {
   readonly apiVersion: string;
   readonly #kind: string;
-  readonly #metadataTag: number;
-  readonly #itemsTag: number;
+  #knownTags: Tags | undefined;
 
   constructor(apiVersion: string, kind: string) {
     this.apiVersion = apiVersion;
     this.#kind = kind;
-    const message = messageNamed(messageOfKind(apiVersion, kind) ?? '');
-    const fields = [...(message ?? [])];
-    const tagOf = (name: string) =>
-      (fields.find(([, field]) => field.name === name)?.[0] ?? 0) * 8 + LENGTH_DELIMITED;
-    this.#metadataTag = tagOf('metadata');
-    this.#itemsTag = tagOf('items');
+  }
+
+  /** Looked up at first use, so that a node without protobuf clients never loads the messages. */
+  get #tags(): Tags {
+    this.#knownTags ??= tagsOf(this.apiVersion, this.#kind);
+    return this.#knownTags;
   }
 
   /** Everything before the items, which take `itemsBytes`. `metadata` is the list's, as a value. */
   head(metadata: object, itemsBytes: number): Buffer {
     const meta = encodeMessage(LIST_META, metadata);
     const start = Buffer.allocUnsafe(1 + varintBytes(meta.length));
-    start[0] = this.#metadataTag;
+    start[0] = this.#tags.metadata;
     writeVarint(start, 1, meta.length);
     const length = start.length + meta.length + itemsBytes;
     return Buffer.concat([envelopeHead(this.apiVersion, this.#kind, length), start, meta]);
@@ -42,11 +43,18 @@ export class ListForm {
   item(message: Buffer): Buffer {
     const head = 1 + varintBytes(message.length);
     const item = Buffer.allocUnsafeSlow(head + message.length);
-    item[0] = this.#itemsTag;
+    item[0] = this.#tags.items;
     writeVarint(item, 1, message.length);
     message.copy(item, head);
     return item;
   }
+}
+
+function tagsOf(apiVersion: string, kind: string): Tags {
+  const fields = [...(messageNamed(messageOfKind(apiVersion, kind) ?? '') ?? [])];
+  const tagOf = (name: string) =>
+    (fields.find(([, field]) => field.name === name)?.[0] ?? 0) * 8 + LENGTH_DELIMITED;
+  return { metadata: tagOf('metadata'), items: tagOf('items') };
 }
 
 /** The message of an item. */

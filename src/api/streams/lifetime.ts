@@ -5,7 +5,7 @@
 
 import { setMaxListeners } from 'node:events';
 import type { Clock, Timer } from '../../lib/clock.ts';
-import { SkeinError } from '../../lib/errors.ts';
+import { SkeinError, withoutStack } from '../../lib/errors.ts';
 
 /** Time for a command or a server to take its input and finish, after an orderly close. */
 export const LINGER_MS = 3_600_000;
@@ -20,7 +20,9 @@ const DISCARDED_BYTES_MAX = 64 * 1024 * 1024;
 export const PROBE_MS = 600_000;
 
 /** The reason of a connection's signal when the client announced the close. */
-export const ORDERLY_CLOSE = new SkeinError('stream-closed', 'the client closed the connection');
+export const ORDERLY_CLOSE = withoutStack(
+  new SkeinError('stream-closed', 'the client closed the connection'),
+);
 
 /** True if the connection has closed, with a WebSocket's close message or SPDY's GOAWAY. */
 export const isOrderly = (closed: AbortSignal): boolean => closed.reason === ORDERLY_CLOSE;

@@ -4,6 +4,8 @@
  * the caller repeats it in a worker thread. So the work must have no effects but on caches.
  */
 
+import { withoutStack } from '../errors.ts';
+
 export type Attempt<T> =
   | { readonly kind: 'done'; readonly value: T }
   /** The time is over. With warm caches, another attempt may succeed. */
@@ -23,7 +25,7 @@ const OPERATION_STEPS_MAX = 300_000;
 /** Reading the time costs as much as twenty steps. */
 const STEPS_PER_CHECK = 1_000;
 /** Allocated once, since work that catches the error may have it thrown many times. */
-const EXCEEDED = new Error('the budget on the event loop is exceeded');
+const EXCEEDED = withoutStack(new Error('the budget on the event loop is exceeded'));
 
 /** The budget of the work that is running. Nested work has a budget of its own. */
 let running: Budget | undefined;

@@ -5,7 +5,8 @@
 
 import { readdir, readFile, readlink, stat } from 'node:fs/promises';
 import { join } from 'node:path';
-import { getCACertificates, rootCertificates } from 'node:tls';
+// Not by name: the bundle would read `rootCertificates` at once, and Node then keeps them all.
+import tls from 'node:tls';
 
 /** The bundles of Debian, Fedora, openSUSE, OpenELEC, RHEL and Alpine. The first one found counts. */
 const BUNDLES = [
@@ -65,10 +66,10 @@ async function readAuthorities(
   }
   // macOS and Windows, where commands run, keep the CAs that a company adds outside these files.
   if (process.platform !== 'linux') {
-    found.push(...getCACertificates('system').flatMap(pemCertificatesIn));
+    found.push(...tls.getCACertificates('system').flatMap(pemCertificatesIn));
   }
   if (found.length === 0 || process.platform !== 'linux') {
-    found.push(...rootCertificates.flatMap(pemCertificatesIn));
+    found.push(...tls.rootCertificates.flatMap(pemCertificatesIn));
   }
   for (const extra of extras) found.push(...(await certificatesAt(extra)));
   return [...new Set(found)].join('');

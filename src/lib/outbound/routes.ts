@@ -12,7 +12,7 @@ const SETTINGS_KEY = 'skein.proxy-settings';
 
 let clusterDestinations: () => readonly string[] = () => [];
 /** The matcher of the latest entries, which in a large cluster name thousands of nodes. */
-let latest = { key: '', isDirect: directMatcherOf([]) };
+let latest: { key: string; isDirect: ReturnType<typeof directMatcherOf> } | undefined;
 
 /**
  * Replaces the proxy variables for this thread, and for the threads that it starts afterwards.
@@ -46,7 +46,7 @@ export function proxyFor(url: URL): URL | undefined {
   if (!text) return undefined;
   const cluster = clusterDestinations();
   const key = `${noProxy}\n${cluster.join()}`;
-  if (latest.key !== key) latest = { key, isDirect: directMatcherOf(entriesOf(noProxy), cluster) };
+  if (latest?.key !== key) latest = { key, isDirect: directMatcherOf(entriesOf(noProxy), cluster) };
   if (latest.isDirect(hostPortOf(url))) return undefined;
   try {
     return parseProxy(text);

@@ -4,6 +4,7 @@
  * the evaluation runs on the event loop or in a worker thread.
  */
 
+import { withoutStack } from '../../lib/errors.ts';
 import { spend } from '../../lib/event-loop/work-budget.ts';
 import { Failure, fail, type Value } from './values.ts';
 
@@ -31,7 +32,7 @@ export const TOTAL_EXCEEDED =
  */
 const SIZE_MAX = 4 * 1024 * 1024;
 /** Thrown at the cost limit. It is not a Failure, because `||` and `all` can absorb those. */
-const STOP = new Error(COST_EXCEEDED);
+const STOP = withoutStack(new Error(COST_EXCEEDED));
 
 /** The cost of the running evaluation so far. */
 let cost = 0;

@@ -46,7 +46,20 @@ export function toOpenApi(schema: Schema): JSONSchemaProps {
 
 /** Adds OpenAPI keywords to a schema. Only the API obeys them; Valibot's own check does not. */
 export function annotated<S extends Schema>(keywords: JSONSchemaProps, schema: S): S {
-  return v.pipe(schema, v.metadata(keywords)) as Schema as S;
+  return piped(schema, v.metadata(keywords));
+}
+
+/**
+ * Like `v.pipe`, but extends a pipe and does not wrap it. Every node keeps thousands of schemas,
+ * and each wrapper has its own copy of the schema's fields and functions.
+ */
+function piped<S extends Schema>(
+  schema: S,
+  action: v.PipeAction<v.InferOutput<S>, v.InferOutput<S>, v.BaseIssue<unknown>>,
+): S {
+  const [first, ...actions] =
+    'pipe' in schema ? (schema.pipe as [Schema, ...v.GenericPipeAction[]]) : [schema];
+  return v.pipe(first, ...actions, action as unknown as v.GenericPipeAction) as Schema as S;
 }
 
 /** The schema with the description that `kubectl explain` shows. */
@@ -62,12 +75,12 @@ export function orElse<S extends Schema>(value: v.InferInput<S> & {}, schema: S)
 /** A string of `min` to `max` characters. `pattern` must be valid in RE2 and in JavaScript. */
 export function text(min = 0, max?: number, pattern?: string): v.GenericSchema<string> {
   let schema: v.GenericSchema<string> = v.string();
-  if (min > 0) schema = v.pipe(schema, v.minLength(min));
-  if (max !== undefined) schema = v.pipe(schema, v.maxLength(max));
+  if (min > 0) schema = piped(schema, v.minLength(min));
+  if (max !== undefined) schema = piped(schema, v.maxLength(max));
   if (pattern === undefined) return schema;
   // `v.regex` would publish the pattern with JavaScript's escapes.
   const matches = v.check((value: string) => new RegExp(pattern).test(value));
-  return annotated({ pattern }, v.pipe(schema, matches));
+  return annotated({ pattern }, piped(schema, matches));
 }
 
 /** One of some strings. */
@@ -78,8 +91,8 @@ export function choice<const Values extends readonly string[]>(...values: Values
 /** An integer; both bounds are inclusive. */
 export function integer(minimum?: number, maximum?: number): v.GenericSchema<number> {
   let schema: v.GenericSchema<number> = v.pipe(v.number(), v.integer());
-  if (minimum !== undefined) schema = v.pipe(schema, v.minValue(minimum));
-  return maximum === undefined ? schema : v.pipe(schema, v.maxValue(maximum));
+  if (minimum !== undefined) schema = piped(schema, v.minValue(minimum));
+  return maximum === undefined ? schema : piped(schema, v.maxValue(maximum));
 }
 
 /** An integer of 32 bits; both bounds are inclusive. */
@@ -132,8 +145,8 @@ export function map<S extends Schema>(values: S, maxProperties?: number) {
 /** A list that server-side apply replaces as a whole. */
 export function list<S extends Schema>(items: S, maxItems?: number, minItems?: number) {
   let schema: v.GenericSchema<unknown[]> = v.array(items);
-  if (maxItems) schema = v.pipe(schema, v.maxLength(maxItems));
-  if (minItems) schema = v.pipe(schema, v.minLength(minItems));
+  if (maxItems) schema = piped(schema, v.maxLength(maxItems));
+  if (minItems) schema = piped(schema, v.minLength(minItems));
   return annotated({ 'x-kubernetes-list-type': 'atomic' }, schema) as v.ArraySchema<S, undefined>;
 }
 

@@ -96,7 +96,7 @@ export function isKnownFormat(format: string): boolean {
 
 const UNITS_MS: readonly (readonly [RegExp, number])[] = [
   [/^(?:ns|nano.*)$/, 1e-6],
-  [/^(?:us|µs|μs|micro.*)$/, 1e-3],
+  [/^(?:us|\u00b5s|\u03bcs|micro.*)$/, 1e-3],
   [/^(?:ms|milli.*)$/, 1],
   [/^(?:s|sec.*)$/, 1_000],
   [/^(?:m|min.*)$/, 60_000],
@@ -104,7 +104,7 @@ const UNITS_MS: readonly (readonly [RegExp, number])[] = [
   [/^(?:d|day.*)$/, 86_400_000],
   [/^(?:w|wk|week.*)$/, 604_800_000],
 ];
-const GO_DURATION = /^[-+]?(?:(?:\d+(?:\.\d*)?|\.\d+)(?:ns|us|µs|μs|ms|s|m|h))+$/;
+const GO_DURATION = /^[-+]?(?:(?:\d+(?:\.\d*)?|\.\d+)(?:ns|us|\u00b5s|\u03bcs|ms|s|m|h))+$/;
 
 /**
  * Parses a duration into milliseconds: `1h30m`, or in words: `2 days`; undefined if it is
@@ -114,7 +114,9 @@ export function durationMs(value: string): number | undefined {
   spend(value.length * UNITS_MS.length);
   if (/^[-+]?0$/.test(value)) return 0;
   const isPlain = GO_DURATION.test(value);
-  const parts = value.matchAll(isPlain ? /([\d.]+)([a-zµμ]+)/g : /(?<!\d)(\d+)\s*([a-zµ]+)/gi);
+  const parts = value.matchAll(
+    isPlain ? /([\d.]+)([a-z\u00b5\u03bc]+)/g : /(?<!\d)(\d+)\s*([a-z\u00b5]+)/gi,
+  );
   let total: number | undefined;
   for (const [, amount, unit = ''] of parts) {
     const ms = UNITS_MS.find(([names]) => names.test(unit.toLowerCase()))?.[1];

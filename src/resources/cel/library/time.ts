@@ -134,7 +134,7 @@ function parseDuration(text: string): Duration {
   spendParsing(text);
   const unsigned = text.replace(/^[+-]/, '');
   let nanos = 0n;
-  const part = /(?=\.?\d)(\d*)(?:\.(\d*))?([nuµμm]?s|m|h)/gy;
+  const part = /(?=\.?\d)(\d*)(?:\.(\d*))?([nu\u00b5\u03bcm]?s|m|h)/gy;
   const rest = unsigned.replaceAll(part, (_, whole: string, fraction = '', unit: string) => {
     nanos += (BigInt(whole + fraction) * (UNITS[unit] ?? 0n)) / 10n ** BigInt(fraction.length);
     return '';
