@@ -31,7 +31,7 @@ export async function layeredImage(
   };
 }
 
-function tarOf(files: Files): Promise<Buffer> {
+export function tarOf(files: Files): Promise<Buffer> {
   const archive = pack();
   for (const [name, content] of Object.entries(files))
     archive.entry({ name, mode: 0o755, mtime: new Date(0) }, content);

@@ -179,6 +179,13 @@ class Scheduler implements PodObserver {
       client
         .informer('Namespace')
         .subscribe(() => this.#onEvent({ kind: 'namespace-changed' }), undefined, CHANGES_ONLY),
+      client
+        .informer('RuntimeClass')
+        .subscribe(
+          () => this.#requeue(({ pod }) => pod.spec.hostUsers === false),
+          undefined,
+          CHANGES_ONLY,
+        ),
     ];
   }
 

@@ -41,9 +41,10 @@ export type PodNetworkTarget = {
   readonly hostPorts: readonly HostPort[];
   /**
    * Present if the runtime has run ADD itself. Without `result` the outcome is not trusted, and the
-   * sandbox is connected anew.
+   * sandbox is connected anew. `isFixed`: the sandbox would not notice a new interface, as under
+   * gVisor or Kata. Default false.
    */
-  readonly byRuntime?: { readonly result?: CniResult | undefined };
+  readonly byRuntime?: { readonly result?: CniResult | undefined; readonly isFixed?: boolean };
   /** Limits in bits per second, from the kubernetes.io/*-bandwidth annotations. */
   readonly bandwidth?: { readonly ingressBits?: number; readonly egressBits?: number };
 };

@@ -138,7 +138,8 @@ class CniPodNetwork implements PodNetworkAgent {
     if (known && known.ips.length > 0) return { ips: known.ips };
     // An interrupted ADD: plugins refuse a second one without a DEL.
     if (known) await this.#release(target, known, signal);
-    const shaped = target.bandwidth !== undefined && (await cni.has(SHAPER));
+    const shaped =
+      target.bandwidth !== undefined && !target.byRuntime?.isFixed && (await cni.has(SHAPER));
     const own = await this.#deps.config();
     const config = shaped ? withBandwidth(own, target.bandwidth) : own;
     const { ips, ...added } =
@@ -201,13 +202,13 @@ class CniPodNetwork implements PodNetworkAgent {
     signal: AbortSignal,
   ): Promise<Added | undefined> {
     if (target.byRuntime === undefined) return undefined;
-    const { result } = target.byRuntime;
+    const { result, isFixed = false } = target.byRuntime;
     const args = argsOf(target);
     if (result && !shaped) {
       const ips = addressesOf(own, result);
       const [former = ips[0]] = await this.#addresses.of(target.podUid);
       // Other networks ignore the request for an address.
-      if (former === ips[0] || !reservationsOf(own)) return { ips, args, result };
+      if (isFixed || former === ips[0] || !reservationsOf(own)) return { ips, args, result };
     }
     await this.#deps.cni.del(own, containerOf(target, { args }), signal);
     return undefined;

@@ -22,7 +22,7 @@ import { etcMounts } from '../sandbox/etc-writer.ts';
 import { runtimeHandlerOf } from '../sandbox/sandbox-request.ts';
 import { isStrict, needsAccounts } from '../security/image-groups.ts';
 import { seccompOf, seccompOptions } from '../security/profiles.ts';
-import { userOf, verifyRunAsNonRoot } from '../security/security-context.ts';
+import { mayUseHostUsers, userOf, verifyRunAsNonRoot } from '../security/security-context.ts';
 import { fileLabels, optionsOf } from '../security/selinux.ts';
 import type { StartOutcome } from '../state/containers.ts';
 import { asksRecursion, mountsOf } from '../volumes/mounts.ts';
@@ -168,6 +168,11 @@ async function prepare(
   const accounts = await accountsFor(services, request, how);
   const parentGroup = await withTimeout('groups', { clock, signal }, () => groups.ensure(pod));
   const userNamespace = await services.userNamespaces.of(pod);
+  if (userNamespace === undefined && !mayUseHostUsers(pod, spec, services.runtime.name)) {
+    return refuse(
+      'the pod has hostUsers: false, but its sandbox has no known user namespace: delete the pod, so that it starts anew',
+    );
+  }
   const body = containerRequest(pod, spec, {
     settings,
     sandboxId,

@@ -133,7 +133,10 @@ async function inspectAll(
     runs.set(owner.container, [...(runs.get(owner.container) ?? []), info]);
   }
   const byAge = (a: ContainerInspection, b: ContainerInspection) => a.createdAtMs - b.createdAtMs;
-  sandboxes.sort(byAge);
+  // Ended sandboxes may stay listed, and a clock that was behind at boot makes them look newer.
+  const attemptOf = ({ labels }: ContainerInspection) => ownedBy(labels)?.restartCount ?? 0;
+  const runsNow = ({ state }: ContainerInspection) => Number(state === 'running');
+  sandboxes.sort((a, b) => runsNow(a) - runsNow(b) || attemptOf(a) - attemptOf(b) || byAge(a, b));
   for (const list of runs.values()) list.sort(byAge);
   return { sandboxes, runs };
 }

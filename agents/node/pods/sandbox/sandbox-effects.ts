@@ -19,7 +19,7 @@ const UNDEFINED_SHAPER: EventText = {
   type: 'Warning',
   reason: 'UndefinedShaper',
   message:
-    'Pod requests bandwidth shaping, but the shaper is undefined: this node lacks the CNI plugin "bandwidth"',
+    'Pod requests bandwidth shaping, but the shaper is undefined: this node lacks the CNI plugin "bandwidth", or runs this pod on containerd with a RuntimeClass',
 };
 
 export const SANDBOX_EFFECTS: Effects<SandboxAction, PodScope> = {
@@ -165,7 +165,11 @@ async function connect(
     ...networkTarget(pod, id, netnsPath(info.pid)),
     ...(bandwidth ? { bandwidth } : {}),
     // While no agent ran, an address that the runtime had reserved may have been released as a leak.
-    ...(runtime.useNetwork && { byRuntime: isNew ? { result: info.cniResult } : {} }),
+    ...(runtime.useNetwork && {
+      byRuntime: isNew
+        ? { result: info.cniResult, isFixed: Boolean(pod.spec.runtimeClassName) }
+        : {},
+    }),
   };
   const created = await withTimeout('attach', call, (inner) => network.attach(target, inner));
   if (created.unshaped) events.record(podSubject(pod), UNDEFINED_SHAPER);

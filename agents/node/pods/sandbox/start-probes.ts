@@ -19,6 +19,8 @@ const RUNTIME_PERIOD_MS = 10_000;
 /** A small machine that starts many pods needs several seconds for each sandbox. */
 const SANDBOX_PATIENCE_MS = 15_000;
 const PROBE_NAME = 'skein-probe';
+/** containerd's default cgroup for a sandbox is a path, which its systemd driver refuses. */
+const PROBE_SLICE = 'skein_probe.slice';
 /** No container has this label, so the runtime's answer is short on any node. */
 const UNUSED_LABEL = 'dev.skein.none=true';
 /**
@@ -72,6 +74,8 @@ async function startTestSandbox(ports: Ports, signal: AbortSignal): Promise<void
   using _expected =
     network && (await expectRuntimeAttachment({ runtime, network }, { clock, signal }));
   const pod = { namespace: 'kube-system', name: PROBE_NAME, uid: `${PROBE_NAME}-${nodeName}` };
+  const needsSlice =
+    runtime.name === 'containerd' && (await runtime.info(signal)).groupDriver === 'systemd';
   const id = await runtime.runSandbox(
     {
       pod,
@@ -82,6 +86,7 @@ async function startTestSandbox(ports: Ports, signal: AbortSignal): Promise<void
       hostNetwork: connectsItself && network === undefined,
       hostIpc: false,
       pid: 'container',
+      ...(needsSlice && { parentGroup: PROBE_SLICE }),
     },
     signal,
   );

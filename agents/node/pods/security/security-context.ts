@@ -3,7 +3,7 @@
 import { INT32_MAX } from '../../../../src/resources/common/values-validation.ts';
 import type { Pod } from '../../../common/kinds.ts';
 import { type AnyContainer, containersOf, podLabel } from '../common/pod-spec.ts';
-import type { ImageAccounts, RuntimeSecurity, SeLinuxLabels } from '../ports.ts';
+import type { ImageAccounts, RuntimeName, RuntimeSecurity, SeLinuxLabels } from '../ports.ts';
 import { isStrict, withImageGroups } from './image-groups.ts';
 import { appArmorOf, needsAppArmor, type Profile, type SeccompOptions } from './profiles.ts';
 import { containerSeLinux } from './selinux.ts';
@@ -107,6 +107,18 @@ export function verifyHostUsers(
 ): string | undefined {
   if (spec.hostUsers !== false || handlers.includes(handler)) return undefined;
   return 'spec.hostUsers: false is not supported by the container runtime of this node: user namespaces for pods need containerd 2.0 with runc 1.2 or crun 1.9. Let the scheduler choose the node, or leave the field out and let the containers run as another user than root (securityContext.runAsUser)';
+}
+
+/**
+ * False if a container must not start without a user namespace. Earlier versions ran pods with
+ * `hostUsers: false` on Docker without one. Their containers may restart, but no new container may
+ * join them, since Pod Security admission lets it run as root.
+ */
+export function mayUseHostUsers(pod: Pod, { name }: AnyContainer, runtime: RuntimeName): boolean {
+  const { hostUsers = true, ephemeralContainers = [] } = pod.spec;
+  return (
+    hostUsers || (runtime === 'docker' && !ephemeralContainers.some((one) => one.name === name))
+  );
 }
 
 /** The admission checks for sysctls, AppArmor and spec.os; undefined if the pod passes. */

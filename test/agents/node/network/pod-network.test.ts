@@ -316,6 +316,8 @@ t.test("pod-network: the runtime's ADD is redone if the pod needs more", async (
   ]);
   const shaped = { bandwidth: { egressBits: 8_000 }, ...addedByRuntime('10.244.0.11/24') };
   t.match(await attach('slow', shaped), [/./, /^del slow/, 'add slow ptp,bandwidth']);
+  const fixed = { ...shaped, byRuntime: { ...shaped.byRuntime, isFixed: true } };
+  t.same(await attach('gvisor', { ...fixed, podUid: 'same' }), ['10.244.0.11']);
   t.match(await attach('adopted', { byRuntime: {} }), [/./, /^del adopted/, 'add adopted ptp']);
 });
 

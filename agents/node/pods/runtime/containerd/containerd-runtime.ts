@@ -147,7 +147,8 @@ export class ContainerdRuntime implements ContainerRuntime {
     const { sandboxId: podSandboxId, sandbox, name } = request;
     if (request.security?.hasStrictGroups) await this.#requireGroupsPolicy(signal);
     const sandboxConfig = podSandboxConfig(sandbox, this.#logRoot);
-    const message = { podSandboxId, sandboxConfig, config: containerConfig(request) };
+    const config = containerConfig(request, await this.#images.runnableId(request.image, signal));
+    const message = { podSandboxId, sandboxConfig, config };
     const logPath = join(podLogDirectory(this.#logRoot, sandbox), containerLogFile(request));
     const create = () =>
       call(`creating the container ${name}`, signal, async (options) => {
@@ -189,9 +190,10 @@ export class ContainerdRuntime implements ContainerRuntime {
     if (!(await exists(SELINUX_MODE))) return undefined;
     const found = await this.#containers.find(id, signal);
     const spec = found?.info.runtimeSpec;
-    return (
-      found && { process: spec?.process?.selinuxLabel ?? '', mount: spec?.linux?.mountLabel ?? '' }
-    );
+    const mount = spec?.linux?.mountLabel ?? '';
+    // The sandbox of a pod with a privileged container has no label of its own, but containerd
+    // still confines the other containers at the level of the sandbox's files.
+    return found && { process: spec?.process?.selinuxLabel || mount, mount };
   }
 
   async withheldCapabilities(sandboxId: string, signal: AbortSignal): Promise<readonly string[]> {

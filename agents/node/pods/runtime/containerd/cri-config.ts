@@ -94,11 +94,12 @@ export function podSandboxConfig(
 
 export function containerConfig(
   request: ContainerRequest,
+  imageId: string,
 ): MessageInitShape<typeof ContainerConfigSchema> {
   const { name, attempt, image, sandbox, stopSignal } = request;
   return {
     metadata: { name, attempt },
-    image: { image, userSpecifiedImage: image },
+    image: { image: imageId, userSpecifiedImage: image },
     command: [...(request.command ?? [])],
     args: [...(request.args ?? [])],
     workingDir: request.workingDir ?? '',

@@ -39,6 +39,11 @@ const REAL_TIME = { MIN: 34, MAX: 64 } as const;
 export class CriContainers {
   readonly #deps: Deps;
   readonly #cri: Cri['runtime'];
+  /**
+   * Stopped sandboxes that still have containers. Each relist asks for their removal, and containerd
+   * would run the CNI plugins again at each stop.
+   */
+  readonly #stopped = new Set<string>();
 
   constructor(deps: Deps) {
     this.#deps = deps;
@@ -70,9 +75,10 @@ export class CriContainers {
     const found = await this.container(id, signal);
     if (found === undefined) return;
     const own = found.status.annotations[STOP_SIGNAL];
-    const sendsOwn = own !== undefined && graceSeconds > 0;
-    if (sendsOwn) await this.#signalAndWait(found, { name: own, graceSeconds }, signal);
-    await this.#stopWithin(id, sendsOwn ? 0 : graceSeconds, signal);
+    // A process that Skein cannot signal, as in a virtual machine, gets the signal of its image.
+    const isSent = own !== undefined && graceSeconds > 0 && (await signalContainer(found, own));
+    if (isSent) await this.#hasExited(id, graceSeconds * 1000, signal);
+    await this.#stopWithin(id, isSent ? 0 : graceSeconds, signal);
   }
 
   kill(id: string, signal: AbortSignal): Promise<void> {
@@ -155,9 +161,12 @@ export class CriContainers {
   }
 
   async #removeSandbox(id: string, signal: AbortSignal): Promise<void> {
-    await callUnlessAbsent('stopping the sandbox', signal, (options) =>
-      this.#cri.stopPodSandbox({ podSandboxId: id }, options),
-    );
+    if (!this.#stopped.has(id)) {
+      await callUnlessAbsent('stopping the sandbox', signal, (options) =>
+        this.#cri.stopPodSandbox({ podSandboxId: id }, options),
+      );
+      this.#stopped.add(id);
+    }
     await this.#removeIfEmpty(id, signal);
   }
 
@@ -166,6 +175,7 @@ export class CriContainers {
     await callUnlessAbsent('removing the sandbox', signal, (options) =>
       this.#cri.removePodSandbox({ podSandboxId: id }, options),
     );
+    this.#stopped.delete(id);
   }
 
   async #containersIn(podSandboxId: string, signal: AbortSignal) {
@@ -181,22 +191,20 @@ export class CriContainers {
     );
     return items.filter(({ metadata }) => metadata?.uid === uid);
   }
+}
 
-  /** Resolves when the container has exited, or the grace period has passed. */
-  async #signalAndWait(
-    { status: { id }, info: { pid } }: FoundContainer,
-    { name, graceSeconds }: { readonly name: string; readonly graceSeconds: number },
-    signal: AbortSignal,
-  ): Promise<void> {
-    // Check the cgroup first: the pid may have been reused.
-    const groups = pid ? await readFile(`/proc/${pid}/cgroup`, 'utf8').catch(() => '') : '';
-    if (!pid || !groups.includes(id)) return;
-    try {
-      process.kill(pid, signalNumber(name));
-    } catch {
-      // The process has ended meanwhile.
-    }
-    await this.#hasExited(id, graceSeconds * 1000, signal);
+/** Sends a signal to the container's first process. False if that is no process of this machine. */
+async function signalContainer(
+  { status: { id }, info: { pid } }: FoundContainer,
+  name: string,
+): Promise<boolean> {
+  // Check the cgroup first: the pid may have been reused.
+  const groups = pid ? await readFile(`/proc/${pid}/cgroup`, 'utf8').catch(() => '') : '';
+  if (!pid || !groups.includes(id)) return false;
+  try {
+    return process.kill(pid, signalNumber(name));
+  } catch {
+    return false; // The process has ended meanwhile.
   }
 }
 

@@ -22,6 +22,7 @@ import {
   STAND_IN_NAME,
 } from './images/cri-view.ts';
 import type { NativeApi } from './images/native-api.ts';
+import type { RunnableImages } from './images/runnable-image.ts';
 
 export class CriImages {
   readonly #cri: Cri;
@@ -29,6 +30,7 @@ export class CriImages {
   readonly #answerMs: number;
   /** The sandbox image that containerd has lacked at the latest failure of a sandbox. */
   #missing: string | undefined;
+  #runnable: RunnableImages | undefined;
 
   constructor(cri: Cri, options: RuntimeOptions) {
     this.#cri = cri;
@@ -55,6 +57,16 @@ export class CriImages {
    */
   sandboxFailed(error: unknown): void {
     this.#missing = missingImageIn(messageOf(error)) ?? this.#missing;
+  }
+
+  /** See `RunnableImages.idOf`. */
+  runnableId(name: string, signal: AbortSignal): Promise<string> {
+    return call(`inspecting image ${name}`, signal, async () => {
+      const { RunnableImages } = await import('./images/runnable-image.ts');
+      const api = await this.#native();
+      this.#runnable ??= new RunnableImages(api);
+      return this.#runnable.idOf(name, signal);
+    });
   }
 
   async removeSandboxStandIn(signal: AbortSignal): Promise<void> {

@@ -20,7 +20,7 @@ export type VerboseInfo = {
   readonly config?: {
     readonly tty?: boolean;
     readonly stdin?: boolean;
-    readonly image?: { readonly image?: string };
+    readonly image?: { readonly user_specified_image?: string };
   };
   readonly runtimeOptions?: { readonly binary_name?: string } | null;
   readonly runtimeSpec?: {
@@ -91,7 +91,7 @@ export function containerInspection(
     finishedAtMs: finishedAtMs === 0 ? 0 : Math.max(startedAtMs, finishedAtMs),
     kept: {
       name: status.id,
-      image: info.config?.image?.image ?? status.imageRef,
+      image: info.config?.image?.user_specified_image ?? status.image?.image ?? '',
       logPath: status.logPath,
       layerPath: '',
     },

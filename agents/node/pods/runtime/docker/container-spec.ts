@@ -36,7 +36,8 @@ const PID_MODES = { container: 'private', pod: 'sandbox', host: 'host' } as cons
 export function pauseContainerOf(request: SandboxRequest): ContainerSpec {
   const { image, labels, hostname, sysctls = {}, seLinux = [], oomScoreAdj, stopSeconds } = request;
   const resources = {
-    cpuShares: SANDBOX_CPU_SHARES,
+    // Outside a pod's cgroup, the lowest weight would make the sandbox starve on a busy machine.
+    ...(request.parentGroup === undefined ? {} : { cpuShares: SANDBOX_CPU_SHARES }),
     ...(oomScoreAdj === undefined ? {} : { oomScoreAdj }),
   };
   return {

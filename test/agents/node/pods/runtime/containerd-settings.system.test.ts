@@ -1,5 +1,6 @@
 /** A containerd whose version or settings do not suit the node. */
 
+import { hash } from 'node:crypto';
 import { mkdir, readdir, rm, symlink, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import t, { type Test } from 'tap';
@@ -9,6 +10,7 @@ import { unlinkPlugins } from '../../../../../agents/node/pods/runtime/container
 import { readDaemon } from '../../../../../agents/node/pods/runtime/containerd/daemon.ts';
 import { type ContainerdOptions, startContainerd } from '../../../../support/containerd.ts';
 import { until } from '../../../../support/dockerd.ts';
+import { ARCHITECTURE, tarOf } from '../../../../support/layered-image.ts';
 import { runSandbox, scriptIn } from './requests.ts';
 
 t.setTimeout(120_000);
@@ -95,4 +97,32 @@ t.test("containerd: no sandbox gets another network than the node's", async (t) 
   });
   await rm(stock);
   await t.resolves(runtime.useNetwork(network, signal));
+});
+
+t.test('containerd: the checkpoint of a container is not restored', async (t) => {
+  const { containerd, runtime } = await start(t, {});
+  await runtime.ensureSandboxImage(SANDBOX_IMAGE, signal);
+  const files: Record<string, string> = { 'oci-layout': '{"imageLayoutVersion":"1.0.0"}' };
+  const blob = (type: string, content: object) => {
+    const text = JSON.stringify(content).replace('criu', 'cri\\u0075');
+    files[`blobs/sha256/${hash('sha256', text)}`] = text;
+    const digest = `sha256:${hash('sha256', text)}`;
+    return { mediaType: `application/vnd.oci.image.${type}.v1+json`, digest, size: text.length };
+  };
+  const rootfs = { type: 'layers', diff_ids: [] };
+  const config = blob('config', { os: 'linux', architecture: ARCHITECTURE, rootfs });
+  const annotations = { 'org.criu.checkpoint.container.name': 'main' };
+  const manifest = blob('manifest', { schemaVersion: 2, config, layers: [], annotations });
+  const named = {
+    ...manifest,
+    annotations: { 'io.containerd.image.name': 'example.test/saved:1' },
+  };
+  files['index.json'] = JSON.stringify({ schemaVersion: 2, manifests: [named] });
+  await containerd.ctr(['images', 'import', '--no-unpack', '-'], await tarOf(files));
+  const image = 'example.test/saved:1';
+  await until('CRI shows the image', 30_000, async () =>
+    Boolean(await runtime.image(image, signal)),
+  );
+  const request = scriptIn(await runSandbox(runtime), 'true', { image });
+  await t.rejects(runtime.create(request, signal), { message: /is the checkpoint of a container/ });
 });

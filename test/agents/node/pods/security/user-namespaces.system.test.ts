@@ -1,6 +1,7 @@
 /** Pods with `hostUsers: false` on containerd, as the kernel reports them. */
 
-import { stat } from 'node:fs/promises';
+import { rm, stat } from 'node:fs/promises';
+import { join } from 'node:path';
 import t, { type Test } from 'tap';
 import type { Pod } from '../../../../../agents/common/kinds.ts';
 import { ContainerdRuntime } from '../../../../../agents/node/pods/runtime/containerd/containerd-runtime.ts';
@@ -62,6 +63,11 @@ await t.test('user namespaces: on containerd 2', async (t) => {
   const two = await start('two', { securityContext: { procMount: 'Unmasked' } });
   t.not(two.hostId, one.hostId, 'a restarted agent knows the ranges that are taken');
   t.notMatch(await two.run('cat /proc/mounts'), / \/proc\/sys /);
+
+  const { metadata } = await node.client.get('Pod', { namespace: 'default', name: 'two' });
+  await rm(join(node.root, 'pods', metadata.uid ?? '', 'userns'));
+  await runtime.kill(two.id, signal);
+  t.match(await node.eventUntil('two', 'Failed', 30_000), /no known user namespace/);
 
   const { status } = await node.client.get('Node', { name: NODE });
   t.has(status?.runtimeHandlers?.[0], { name: '', features: { userNamespaces: true } });
