@@ -7,7 +7,6 @@ import type {
   LogOptions,
 } from '../../../../../src/contracts/container-streams.ts';
 import { type Clock, systemClock } from '../../../../../src/lib/clock.ts';
-import { SkeinError } from '../../../../../src/lib/errors.ts';
 import { exists } from '../../../../../src/lib/missing-files.ts';
 import { entropyRandom } from '../../../../../src/lib/random.ts';
 import type { LinuxContainerUser } from '../../../../common/kinds.ts';
@@ -47,7 +46,7 @@ import {
   sandboxInspection,
   sandboxSummary,
 } from './cri-status.ts';
-import { readDaemon, readInfo, supportedVersion } from './daemon.ts';
+import { readInfo, refuseIgnoredSettings, supportedVersion } from './daemon.ts';
 import { daemonPid } from './daemon-pid.ts';
 import { CriStreams } from './streams/cri-streams.ts';
 
@@ -145,7 +144,7 @@ export class ContainerdRuntime implements ContainerRuntime {
 
   async create(request: ContainerRequest, signal: AbortSignal): Promise<string> {
     const { sandboxId: podSandboxId, sandbox, name } = request;
-    if (request.security?.hasStrictGroups) await this.#requireGroupsPolicy(signal);
+    await refuseIgnoredSettings(this.cri, request, signal);
     const sandboxConfig = podSandboxConfig(sandbox, this.#logRoot);
     const config = containerConfig(request, await this.#images.runnableId(request.image, signal));
     const message = { podSandboxId, sandboxConfig, config };
@@ -263,15 +262,5 @@ export class ContainerdRuntime implements ContainerRuntime {
     signal: AbortSignal,
   ): Promise<AsyncIterable<Uint8Array>> {
     return this.#logs.read(id, options, signal);
-  }
-
-  /** containerd 1.7 would ignore the policy, and add the groups of the image. */
-  async #requireGroupsPolicy(signal: AbortSignal): Promise<void> {
-    const { version, status } = await readDaemon(this.cri, signal);
-    if (status.features?.supplementalGroupsPolicy) return;
-    throw new SkeinError(
-      'config-invalid',
-      `containerd ${version} cannot apply supplementalGroupsPolicy: Strict; install containerd 2.0 or newer on this node`,
-    );
   }
 }

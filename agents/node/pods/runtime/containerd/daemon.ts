@@ -4,7 +4,7 @@ import { dirname } from 'node:path';
 import { SkeinError } from '../../../../../src/lib/errors.ts';
 import { jsonOrUndefined } from '../../../../../src/lib/json-or-undefined.ts';
 import { CgroupDriver, type StatusResponse } from '../../plugins/generated/cri.generated.ts';
-import type { RuntimeInfo } from '../../ports.ts';
+import type { ContainerRequest, RuntimeInfo } from '../../ports.ts';
 import { type Cri, call, isUnimplemented } from './cri.ts';
 import { daemonProxy, hasMirrors, type RegistrySettings } from './daemon-process.ts';
 
@@ -14,6 +14,8 @@ export type CriSettings = {
   /** Only containerd 1.7 reports it. */
   readonly sandboxImage?: string;
   readonly registry?: RegistrySettings;
+  /** The default is false in containerd 1.7, and true since 2.0. */
+  readonly enableCDI?: boolean;
   readonly cni?: {
     readonly binDir?: string;
     /** Since containerd 2.1. */
@@ -103,6 +105,24 @@ export async function readInfo(cri: Cri, signal: AbortSignal): Promise<RuntimeIn
     hasMirrors: hasMirrors(settings.registry),
     lacksStrictGroups: !status.features?.supplementalGroupsPolicy,
   };
+}
+
+/** Rejects with config-invalid if containerd would start the container without a setting that it asks for. */
+export async function refuseIgnoredSettings(
+  cri: Cri,
+  { security, cdiDevices = [] }: ContainerRequest,
+  signal: AbortSignal,
+): Promise<void> {
+  if (!security?.hasStrictGroups && cdiDevices.length === 0) return;
+  const { version, status, settings } = await readDaemon(cri, signal);
+  if (security?.hasStrictGroups && !status.features?.supplementalGroupsPolicy) {
+    const text = `containerd ${version} cannot apply supplementalGroupsPolicy: Strict; install containerd 2.0 or newer on this node`;
+    throw new SkeinError('config-invalid', text);
+  }
+  if (cdiDevices.length > 0 && settings.enableCDI === false) {
+    const text = `containerd would leave out the CDI devices ${cdiDevices.join(', ')}: set enable_cdi = true in its config.toml`;
+    throw new SkeinError('config-invalid', text);
+  }
 }
 
 /** The parent of the snapshotter's directory. */

@@ -41,7 +41,7 @@ t.test('containerd: without CRI the error names the setting', async (t) => {
   await t.rejects(runtime.info(signal), { message: /remove "cri" from disabled_plugins/ });
 });
 
-t.test('containerd: 1.7 refuses strict groups, which it would ignore', async (t) => {
+t.test('containerd: settings that 1.7 would ignore are refused', async (t) => {
   const { containerd, runtime } = await start(t, { daemon: 'oldest' });
   await containerd.importBusybox('busybox:1');
   await runtime.ensureSandboxImage(SANDBOX_IMAGE, signal);
@@ -49,6 +49,8 @@ t.test('containerd: 1.7 refuses strict groups, which it would ignore', async (t)
     security: { hasStrictGroups: true },
   });
   await t.rejects(runtime.create(request, signal), { message: /supplementalGroupsPolicy: Strict/ });
+  const device = { ...request, security: {}, cdiDevices: ['example.com/gpu=0'] };
+  await t.rejects(runtime.create(device, signal), { message: /set enable_cdi = true/ });
   t.equal((await runtime.info(signal)).lacksStrictGroups, true);
 });
 

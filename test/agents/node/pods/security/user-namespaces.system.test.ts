@@ -7,14 +7,16 @@ import type { Pod } from '../../../../../agents/common/kinds.ts';
 import { ContainerdRuntime } from '../../../../../agents/node/pods/runtime/containerd/containerd-runtime.ts';
 import { systemMounter } from '../../../../../agents/node/pods/volumes/mounter.ts';
 import { type ContainerdOptions, startContainerd } from '../../../../support/containerd.ts';
+import { enterOwnNetwork } from '../../../../support/own-network.ts';
 import { isReady, NODE, TestNode } from '../support/cluster.ts';
 import { shell } from '../support/streams.ts';
 
+enterOwnNetwork(import.meta.filename);
 t.setTimeout(180_000);
 const { signal } = new AbortController();
 
 async function nodeOn(test: Test, options: ContainerdOptions) {
-  const containerd = await startContainerd(options);
+  const containerd = await startContainerd({ ...options, sharesNetwork: true });
   const runtime = new ContainerdRuntime(containerd);
   await containerd.importBusybox('busybox:1');
   const node = await TestNode.start({ runtime, mounter: systemMounter });
