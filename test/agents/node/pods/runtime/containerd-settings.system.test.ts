@@ -8,6 +8,9 @@ import { SANDBOX_IMAGE } from '../../../../../agents/node/pods/common/settings.t
 import { ContainerdRuntime } from '../../../../../agents/node/pods/runtime/containerd/containerd-runtime.ts';
 import { unlinkPlugins } from '../../../../../agents/node/pods/runtime/containerd/cri-network.ts';
 import { readDaemon } from '../../../../../agents/node/pods/runtime/containerd/daemon.ts';
+import { NativeApi } from '../../../../../agents/node/pods/runtime/containerd/images/native-api.ts';
+import { RunnableImages } from '../../../../../agents/node/pods/runtime/containerd/images/runnable-image.ts';
+import { systemClock } from '../../../../../src/lib/clock.ts';
 import { type ContainerdOptions, startContainerd } from '../../../../support/containerd.ts';
 import { until } from '../../../../support/dockerd.ts';
 import { ARCHITECTURE, tarOf } from '../../../../support/layered-image.ts';
@@ -113,18 +116,25 @@ t.test('containerd: the checkpoint of a container is not restored', async (t) =>
   };
   const rootfs = { type: 'layers', diff_ids: [] };
   const config = blob('config', { os: 'linux', architecture: ARCHITECTURE, rootfs });
-  const annotations = { 'org.criu.checkpoint.container.name': 'main' };
-  const manifest = blob('manifest', { schemaVersion: 2, config, layers: [], annotations });
-  const named = {
-    ...manifest,
-    annotations: { 'io.containerd.image.name': 'example.test/saved:1' },
+  const load = async (image: string, annotations: object) => {
+    const manifest = blob('manifest', { schemaVersion: 2, config, layers: [], annotations });
+    const named = { ...manifest, annotations: { 'io.containerd.image.name': image } };
+    files['index.json'] = JSON.stringify({ schemaVersion: 2, manifests: [named] });
+    await containerd.ctr(['images', 'import', '--no-unpack', '-'], await tarOf(files));
+    await until('CRI shows the image', 30_000, async () =>
+      Boolean(await runtime.image(image, signal)),
+    );
   };
-  files['index.json'] = JSON.stringify({ schemaVersion: 2, manifests: [named] });
-  await containerd.ctr(['images', 'import', '--no-unpack', '-'], await tarOf(files));
-  const image = 'example.test/saved:1';
-  await until('CRI shows the image', 30_000, async () =>
-    Boolean(await runtime.image(image, signal)),
-  );
-  const request = scriptIn(await runSandbox(runtime), 'true', { image });
-  await t.rejects(runtime.create(request, signal), { message: /is the checkpoint of a container/ });
+  const images = new RunnableImages(new NativeApi(runtime.cri, systemClock));
+  const [saved, plain] = ['example.test/saved:1', 'example.test/unsaved:1'];
+  const refusal = { message: /is the checkpoint of a container/ };
+  await load(saved, { 'org.criu.checkpoint.container.name': 'main' });
+  const request = scriptIn(await runSandbox(runtime), 'true', { image: saved });
+  await t.rejects(runtime.create(request, signal), refusal);
+
+  await load(plain, {});
+  t.equal(await images.idOf(plain, signal), config.digest, 'an image with the same id still runs');
+  t.equal(await runtime.image(saved, signal), undefined);
+  await load(plain, { 'org.criu.checkpoint.container.name': 'again' });
+  await t.rejects(images.idOf(plain, signal), refusal, 'a name that has moved is checked again');
 });

@@ -6,40 +6,60 @@
 
 import { readFile } from 'node:fs/promises';
 import { SkeinError } from '../../../../../../src/lib/errors.ts';
-import { inspectImage } from './cri-view.ts';
+import { fullName, inspectImage } from './cri-view.ts';
 import type { NativeApi } from './native-api.ts';
-import { recordsOf } from './records.ts';
+import { nameImage, recordsOf, type Target, unname } from './records.ts';
 
 const CHECKPOINT_ANNOTATION = 'org.criu.checkpoint.container.name';
 const KNOWN_MAX = 256;
 
 export class RunnableImages {
   readonly #api: NativeApi;
-  /** Images that are no checkpoints, each with its digests: a new digest may be another index. */
-  readonly #known = new Set<string>();
+  /** The digests of manifests and indexes that are no checkpoints. */
+  readonly #ordinary = new Set<string>();
 
   constructor(api: NativeApi) {
     this.#api = api;
   }
 
-  /** The id under which to run the image. Rejects if it is absent or a checkpoint. Use within `call`. */
+  /**
+   * The id under which to run the image. Rejects if it is absent or a checkpoint. Use within `call`.
+   *
+   * A checkpoint may have the configuration, and so the id, of an ordinary image. containerd would
+   * then take either for both. So the checkpoint loses its names, and the ordinary image runs.
+   */
   async idOf(name: string, signal: AbortSignal): Promise<string> {
-    const image = await inspectImage(this.#api.cri, name, signal);
+    const api = this.#api;
+    const image = await inspectImage(api.cri, name, signal);
     if (image === undefined) throw new SkeinError('runtime-failed', `no such image: ${name}`);
-    const key = [image.id, ...image.digests.toSorted()].join();
-    if (this.#known.has(key)) return image.id;
-    const files = await this.#api.contentFiles(signal);
-    for (const { target } of await recordsOf(this.#api, image, signal)) {
-      const path = files.fileOf(target?.digest ?? '');
-      if (path === undefined || !isCheckpoint(await readFile(path, 'utf8'))) continue;
-      throw new SkeinError(
-        'config-invalid',
-        `the image ${name} is the checkpoint of a container, which Skein does not restore: use an ordinary image`,
-      );
+    const { id } = image;
+    const checkpoints: string[] = [];
+    let ordinary: Target | undefined;
+    for (const { name: one, target } of await recordsOf(api, image, signal)) {
+      if (target && (await this.#isOrdinary(target, signal))) ordinary = target;
+      else checkpoints.push(one);
     }
-    if (this.#known.size >= KNOWN_MAX) this.#known.clear();
-    this.#known.add(key);
-    return image.id;
+    if (checkpoints.length === 0) return id;
+    if (ordinary) {
+      await nameImage(api, { id, target: ordinary, names: [id] }, signal);
+      for (const one of checkpoints) if (one !== id) await unname(api, one, signal);
+      if (name === id || !checkpoints.includes(fullName(name))) return id;
+    }
+    throw new SkeinError(
+      'config-invalid',
+      `the image ${name} is the checkpoint of a container, which Skein does not restore: use an ordinary image`,
+    );
+  }
+
+  async #isOrdinary({ digest }: Target, signal: AbortSignal): Promise<boolean> {
+    if (this.#ordinary.has(digest)) return true;
+    const path = (await this.#api.contentFiles(signal)).fileOf(digest);
+    // containerd fails by itself if it cannot read the index.
+    if (path === undefined) return true;
+    if (isCheckpoint(await readFile(path, 'utf8'))) return false;
+    if (this.#ordinary.size >= KNOWN_MAX) this.#ordinary.clear();
+    this.#ordinary.add(digest);
+    return true;
   }
 }
 
