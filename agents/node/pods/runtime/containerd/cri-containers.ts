@@ -19,6 +19,7 @@ import type { ContainerRequest, SandboxRequest } from '../../ports.ts';
 import { type Cri, call, callUnlessAbsent } from './cri.ts';
 import { STOP_SIGNAL } from './cri-config.ts';
 import type { CriLogs } from './cri-logs.ts';
+import { removeDamagedResults } from './cri-network.ts';
 import { type VerboseInfo, verboseInfoOf } from './cri-status.ts';
 
 type Found<Kind, Status> = {
@@ -162,9 +163,16 @@ export class CriContainers {
 
   async #removeSandbox(id: string, signal: AbortSignal): Promise<void> {
     if (!this.#stopped.has(id)) {
-      await callUnlessAbsent('stopping the sandbox', signal, (options) =>
-        this.#cri.stopPodSandbox({ podSandboxId: id }, options),
-      );
+      const stop = () =>
+        callUnlessAbsent('stopping the sandbox', signal, (options) =>
+          this.#cri.stopPodSandbox({ podSandboxId: id }, options),
+        );
+      try {
+        await stop();
+      } catch (error) {
+        if (!(await removeDamagedResults(id).catch(() => false))) throw error;
+        await stop();
+      }
       this.#stopped.add(id);
     }
     await this.#removeIfEmpty(id, signal);

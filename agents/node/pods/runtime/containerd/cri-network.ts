@@ -80,6 +80,23 @@ export class CriNetwork {
   }
 }
 
+/**
+ * Removes the sandbox's stored results that are not JSON, and returns true if there were any. The
+ * CNI library does not sync these files, so a power cut can leave them empty. containerd then fails
+ * every DEL of the sandbox, although a DEL works without the file.
+ */
+export async function removeDamagedResults(sandboxId: string): Promise<boolean> {
+  let hasRemoved = false;
+  for (const name of await readdir(RESULTS)) {
+    if (!name.includes(`-${sandboxId}-`)) continue;
+    const path = join(RESULTS, name);
+    if (jsonOrUndefined(await readFile(path, 'utf8')) !== undefined) continue;
+    await rm(path, { force: true });
+    hasRemoved = true;
+  }
+  return hasRemoved;
+}
+
 /** The directories in which containerd looks for plugins. */
 export function pluginDirectories({ cni = {} }: CriSettings): readonly string[] {
   return cni.binDir ? [cni.binDir] : (cni.binDirs ?? []);

@@ -1,7 +1,7 @@
 /** A containerd whose version or settings do not suit the node. */
 
 import { hash } from 'node:crypto';
-import { mkdir, readdir, rm, symlink, writeFile } from 'node:fs/promises';
+import { mkdir, readdir, rm, symlink, truncate, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import t, { type Test } from 'tap';
 import { SANDBOX_IMAGE } from '../../../../../agents/node/pods/common/settings.ts';
@@ -80,6 +80,15 @@ for (const daemon of ['newest', 'oldest'] as const) {
     },
   );
 }
+
+t.test('containerd: a sandbox is removed after a power cut emptied its CNI result', async (t) => {
+  const { containerd, runtime } = await start(t, { daemon: 'oldest' });
+  await runtime.ensureSandboxImage(SANDBOX_IMAGE, signal);
+  const { sandboxId } = await runSandbox(runtime);
+  await truncate(`/var/lib/cni/results/${containerd.network.name}-${sandboxId}-eth0`);
+  await runtime.remove(sandboxId, signal);
+  t.equal(await runtime.inspect(sandboxId, signal), undefined);
+});
 
 t.test("containerd: no sandbox gets another network than the node's", async (t) => {
   const { containerd, runtime } = await start(t, {});
