@@ -19,11 +19,12 @@ const CALLS = {
   introspection: ['Plugins', 'Server'],
   leases: ['Create', 'Delete', 'AddResource', 'ListResources'],
   snapshots: ['Prepare', 'View', 'Commit', 'Stat', 'Usage'],
-  tasks: ['DeleteProcess', 'Wait'],
+  tasks: ['Exec', 'Start', 'Wait', 'ResizePty', 'CloseIO', 'Kill', 'DeleteProcess'],
 };
 /** The fields to leave out. Their types are from further files. */
 const UNUSED_FIELDS = ['payloads', 'platforms', 'init_err', 'deprecations'];
 const WELL_KNOWN = [
+  wkt.file_google_protobuf_any,
   wkt.file_google_protobuf_empty,
   wkt.file_google_protobuf_field_mask,
   wkt.file_google_protobuf_timestamp,

@@ -39,6 +39,8 @@ export type TestContainerd = {
   readonly directory: string;
   /** For `RuntimeOptions.logRoot`. */
   readonly logRoot: string;
+  /** For `RuntimeOptions.execRoot`. */
+  readonly execRoot: string;
   /** The network that containerd gives to sandboxes. */
   readonly network: CniNetwork;
   /** Runs `ctr` in the namespace of CRI. */
@@ -83,6 +85,7 @@ class Daemon implements TestContainerd {
   readonly netns: string;
   readonly socketPath: string;
   readonly logRoot: string;
+  readonly execRoot: string;
   readonly network: CniNetwork;
   readonly #options: ContainerdOptions;
   readonly #programs: string;
@@ -95,6 +98,7 @@ class Daemon implements TestContainerd {
     this.#options = options;
     this.socketPath = join(directory, 'c.sock');
     this.logRoot = join(directory, 'log');
+    this.execRoot = join(directory, 'execs');
     const name = options.daemon ?? process.env['SKEIN_TEST_CONTAINERD'] ?? 'newest';
     this.#programs = CONTAINERDS[name as keyof typeof CONTAINERDS];
     const config = defaultConfig(['10.244.7.0/24'], 1500, directory);

@@ -18,7 +18,7 @@ export type TestRuntime = {
 
 /**
  * Starts a daemon. `name`: default the variable SKEIN_TEST_CONTAINER_RUNTIME, else docker. The test
- * must have called `enterOwnNetwork`, since containerd serves exec and attach on its loopback.
+ * must have called `enterOwnNetwork`, since containerd serves attach on its loopback.
  */
 export async function startRuntime(
   name = (process.env['SKEIN_TEST_CONTAINER_RUNTIME'] ?? 'docker') as RuntimeName,

@@ -61,11 +61,6 @@ export class SpdyClient {
     this.#socket.destroy();
   }
 
-  /** Lets the process exit although the connection is open. */
-  unref(): void {
-    this.#socket.unref();
-  }
-
   async #read(): Promise<void> {
     const reader = new FrameReader({
       receiveData: async (id, data) => {

@@ -1,4 +1,4 @@
-/** Signals a command in a container with its children. Neither Docker nor CRI has a call for that. */
+/** Signals a command in a container with its children. Neither runtime has a call for that. */
 
 import { readFile } from 'node:fs/promises';
 import { readProcessStat } from '../../../../src/lib/linux/process-stat.ts';
@@ -7,10 +7,7 @@ import { readProcessStat } from '../../../../src/lib/linux/process-stat.ts';
  * The argument for `process.kill` that reaches the command with this host pid: its process group if
  * it has its own, else the pid. Undefined if the command has exited. Never rejects.
  */
-export async function signalTargetOf(
-  pid: number,
-  containerId: string,
-): Promise<number | undefined> {
+async function signalTargetOf(pid: number, containerId: string): Promise<number | undefined> {
   // The pid may have been reused.
   const groups = await readFile(`/proc/${pid}/cgroup`, 'utf8').catch(() => '');
   const own = groups.includes(containerId) ? await readProcessStat(pid) : undefined;
@@ -21,16 +18,17 @@ export async function signalTargetOf(
   return shim && own.group > 1 && own.group !== shim.group ? -own.group : pid;
 }
 
-/** Never rejects. */
+/** False if the container has no process with this host pid. Never rejects. */
 export async function signalCommand(
   pid: number,
   containerId: string,
   signal: 'SIGKILL' | 'SIGHUP',
-): Promise<void> {
+): Promise<boolean> {
   const target = await signalTargetOf(pid, containerId);
   try {
     if (target !== undefined) process.kill(target, signal);
   } catch {
     // The process may exit at any time.
   }
+  return target !== undefined;
 }

@@ -19,9 +19,13 @@ export type RuntimeOptions = {
   readonly logRotation?: LogRotation;
   /** containerd writes the logs of containers below `pods` in this directory. Default /var/log. */
   readonly logRoot?: string;
+  /** The FIFOs of commands on containerd are made in this directory. Default `EXEC_ROOT`. */
+  readonly execRoot?: string;
   readonly clock?: Clock;
   readonly random?: Random;
 };
+
+export const EXEC_ROOT = '/run/skein-execs';
 
 /** As a kubelet's: 5 files of 10 MiB for each container. */
 export const LOG_ROTATION: LogRotation = { fileMib: 10, files: 5 };

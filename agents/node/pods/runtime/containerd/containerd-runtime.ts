@@ -26,7 +26,7 @@ import type {
 } from '../../ports.ts';
 import { withheldCapabilities } from '../capabilities.ts';
 import { statusUserOf } from '../oci-user.ts';
-import { LOG_ROTATION, type RuntimeOptions } from '../options.ts';
+import { EXEC_ROOT, LOG_ROTATION, type RuntimeOptions } from '../options.ts';
 import { Cri, call } from './cri.ts';
 import {
   containerConfig,
@@ -67,7 +67,7 @@ export class ContainerdRuntime implements ContainerRuntime {
 
   constructor(options: RuntimeOptions) {
     const { socketPath, clock = systemClock, random = entropyRandom() } = options;
-    const { logRoot = '/var/log', logRotation = LOG_ROTATION } = options;
+    const { logRoot = '/var/log', logRotation = LOG_ROTATION, execRoot = EXEC_ROOT } = options;
     const cri = new Cri(socketPath);
     this.cri = cri;
     this.#clock = clock;
@@ -75,7 +75,7 @@ export class ContainerdRuntime implements ContainerRuntime {
     this.#events = new CriEvents({ cri, clock, random });
     this.#logs = new CriLogs({ cri, clock, events: this.#events }, { logRoot, logRotation });
     this.#containers = new CriContainers({ cri, clock, logs: this.#logs });
-    this.#streams = new CriStreams({ cri, clock, containers: this.#containers });
+    this.#streams = new CriStreams({ cri, clock }, execRoot);
     this.#network = new CriNetwork(cri, clock);
     this.#images = new CriImages(cri, options);
   }
@@ -137,9 +137,14 @@ export class ContainerdRuntime implements ContainerRuntime {
     listener: { onConnected(): void; onEvent(event: ContainerEvent): void },
     signal: AbortSignal,
   ): Promise<void> {
-    // Only the pod agent watches, so no other process rotates the same logs.
+    // Only the pod agent watches, so no other process rotates the same logs or takes over execs.
     this.#logs.maintain(label, signal);
-    return this.#events.watch(label, listener, signal);
+    const onConnected = () => {
+      void this.#streams.releaseAbandoned();
+      listener.onConnected();
+    };
+    const onEvent = (event: ContainerEvent) => listener.onEvent(event);
+    return this.#events.watch(label, { onConnected, onEvent }, signal);
   }
 
   async create(request: ContainerRequest, signal: AbortSignal): Promise<string> {
@@ -228,6 +233,7 @@ export class ContainerdRuntime implements ContainerRuntime {
   async unpause(): Promise<void> {}
 
   remove(id: string, signal: AbortSignal): Promise<void> {
+    this.#streams.forget(id);
     return this.#containers.remove(id, signal);
   }
 
@@ -241,7 +247,7 @@ export class ContainerdRuntime implements ContainerRuntime {
     options: ExecSyncOptions,
     signal: AbortSignal,
   ): Promise<ExecResult> {
-    return this.#streams.execToEnd({ id, command, ...options }, signal);
+    return this.#streams.execToEnd(id, { command, ...options }, signal);
   }
 
   exec(id: string, options: ExecOptions, signal: AbortSignal): Promise<ExecSession> {

@@ -31,7 +31,7 @@ export async function tryPod(socketPath: string, signal: AbortSignal): Promise<s
   await using undo = new AsyncDisposableStack();
   const logRoot = await mkdtemp(join(tmpdir(), 'skein-trial-'));
   undo.defer(() => rm(logRoot, { recursive: true, force: true }));
-  const runtime = new ContainerdRuntime({ socketPath, logRoot });
+  const runtime = new ContainerdRuntime({ socketPath, logRoot, execRoot: join(logRoot, 'execs') });
   undo.defer(() => runtime.cri.close());
   const removeLater = (id: string): string => {
     undo.defer(() => runtime.remove(id, AbortSignal.timeout(CLEANUP_DEADLINE_MS)));

@@ -6,7 +6,7 @@ import { startContainerd } from '../../../../support/containerd.ts';
 import { enterOwnNetwork } from '../../../../support/own-network.ts';
 import { runtimeConformance } from './conformance.ts';
 
-// containerd serves exec and attach on its loopback.
+// containerd serves attach on its loopback.
 enterOwnNetwork(import.meta.filename);
 t.setTimeout(240_000);
 

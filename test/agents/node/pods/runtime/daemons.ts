@@ -28,7 +28,7 @@ const { signal } = new AbortController();
 
 /**
  * Starts a daemon for the duration of `t`. The file must have called `enterOwnNetwork`, since
- * containerd serves exec and attach on its loopback.
+ * containerd serves attach on its loopback.
  */
 export async function startDaemon(
   t: Test,

@@ -1,71 +1,92 @@
-/** Exec, attach and exec probes on containerd. */
+/** Exec, attach and exec probes on containerd. Their code is loaded at its first use. */
 
+import { readdir } from 'node:fs/promises';
 import type {
   ExecOptions,
   ExecSession,
 } from '../../../../../../src/contracts/container-streams.ts';
 import type { Clock } from '../../../../../../src/lib/clock.ts';
 import type { ExecResult, ExecSyncOptions } from '../../../ports.ts';
-import { OUTPUT_BYTES_MAX } from '../../exec-limits.ts';
 import type { Cri } from '../cri.ts';
-import type { CriContainers } from '../cri-containers.ts';
-import { ContainerExecs } from './container-execs.ts';
-import type { ExecComponents } from './exec-target.ts';
-import { runProbe } from './probe.ts';
+import { type ExecTarget, execTarget } from './exec-target.ts';
 
-/** A probe with more output than this is streamed from then on, so that it is never held whole. */
-const LOUD_BYTES = 1024 * 1024;
-const LOUD_PROBES_MAX = 256;
+type Components = { readonly cri: Cri; readonly clock: Clock };
 
-/** Most nodes run probes alone, which need no SPDY. */
-const sessions = () => import('./sessions.ts');
+/** More than the containers with probes that a node runs. */
+const PROBED_MAX = 1024;
 
 export class CriStreams {
-  readonly #components: ExecComponents;
-  /** The containers and commands of probes with much output, oldest first. */
-  readonly #loudProbes = new Set<string>();
+  readonly #components: Components;
+  readonly #execRoot: string;
+  /** By container, oldest first. An inspection for each probe would cost too much. */
+  readonly #probed = new Map<string, ExecTarget>();
+  #commands: ReturnType<typeof loadCommands> | undefined;
 
-  constructor(components: { cri: Cri; clock: Clock; containers: CriContainers }) {
-    this.#components = { ...components, execs: new ContainerExecs(components.clock) };
+  constructor(components: Components, execRoot: string) {
+    this.#components = components;
+    this.#execRoot = execRoot;
   }
 
-  /**
-   * ExecSync is the cheapest call, but loses the exit code above 16 MiB of output. So only a probe
-   * uses it, which may be run a second time.
-   */
   async execToEnd(
-    run: ExecSyncOptions & { readonly id: string; readonly command: readonly string[] },
+    id: string,
+    options: ExecSyncOptions & { readonly command: readonly string[] },
     signal: AbortSignal,
   ): Promise<ExecResult> {
-    const { id, command, outputBytesMax = OUTPUT_BYTES_MAX } = run;
-    const key = JSON.stringify([id, command]);
-    if (run.isProbe && !this.#loudProbes.has(key)) {
-      const result = await runProbe(this.#components, { id, command }, signal);
-      if (result === 'too-much-output' || result.output.length > LOUD_BYTES) this.#noteLoud(key);
-      if (result !== 'too-much-output') {
-        const output = result.output.toString('utf8', 0, outputBytesMax);
-        return { exitCode: result.exitCode, output };
-      }
-    }
-    const { streamToEnd } = await sessions();
-    return streamToEnd(this.#components, { id, command, outputBytesMax }, signal);
+    const target = await (options.isProbe
+      ? this.#probeTarget(id, signal)
+      : execTarget(this.#components.cri, id, signal));
+    const { execToEnd, components } = await this.#load();
+    return execToEnd(components, { target, options }, signal);
   }
 
   async exec(id: string, options: ExecOptions, signal: AbortSignal): Promise<ExecSession> {
-    return (await sessions()).execSession(this.#components, { id, options }, signal);
+    const target = await execTarget(this.#components.cri, id, signal);
+    const { execSession, components } = await this.#load();
+    return execSession(components, { target, options }, signal);
   }
 
   async attach(
     id: string,
-    options: Omit<ExecOptions, 'command'>,
+    wanted: Omit<ExecOptions, 'command'>,
     signal: AbortSignal,
   ): Promise<ExecSession> {
-    return (await sessions()).attachSession(this.#components, { id, options }, signal);
+    const { cri } = this.#components;
+    const target = await execTarget(cri, id, signal);
+    return (await import('./attach.ts')).attachSession(cri, { target, wanted }, signal);
   }
 
-  #noteLoud(key: string): void {
-    this.#loudProbes.add(key);
-    const [oldest = key] = this.#loudProbes;
-    if (this.#loudProbes.size > LOUD_PROBES_MAX) this.#loudProbes.delete(oldest);
+  /** Call it when a container is removed. */
+  forget(id: string): void {
+    this.#probed.delete(id);
   }
+
+  /** See `TaskExec.releaseAbandoned`. Only the process that has the pod agent may call it. */
+  async releaseAbandoned(): Promise<void> {
+    const names = await readdir(this.#execRoot).catch(() => []);
+    if (names.length === 0) return;
+    const { TaskExec, components } = await this.#load();
+    TaskExec.releaseAbandoned(components, names);
+  }
+
+  async #probeTarget(id: string, signal: AbortSignal): Promise<ExecTarget> {
+    const target = this.#probed.get(id) ?? (await execTarget(this.#components.cri, id, signal));
+    this.#probed.set(id, target);
+    const [oldest = id] = this.#probed.keys();
+    if (this.#probed.size > PROBED_MAX) this.#probed.delete(oldest);
+    return target;
+  }
+
+  #load(): ReturnType<typeof loadCommands> {
+    this.#commands ??= loadCommands(this.#components, this.#execRoot);
+    return this.#commands;
+  }
+}
+
+async function loadCommands({ cri, clock }: Components, execRoot: string) {
+  const [commands, { TaskExec }, { Tasks }] = await Promise.all([
+    import('./commands.ts'),
+    import('./task-exec.ts'),
+    import('../generated/tasks.generated.ts'),
+  ]);
+  return { ...commands, TaskExec, components: { tasks: cri.client(Tasks), clock, execRoot } };
 }

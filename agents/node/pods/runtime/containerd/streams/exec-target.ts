@@ -1,47 +1,41 @@
-/** What exec and attach need to know of a container. */
+/** What exec and attach need to know of a container. None of it changes while the container runs. */
 
 import { basename } from 'node:path';
-import type { Clock } from '../../../../../../src/lib/clock.ts';
 import { SkeinError } from '../../../../../../src/lib/errors.ts';
-import { correctOomScores } from '../../exec-oom-score.ts';
-import type { Cri } from '../cri.ts';
-import type { CriContainers } from '../cri-containers.ts';
-import type { ContainerExecs } from './container-execs.ts';
-import { bundleOf } from './exec-records.ts';
-
-export type ExecComponents = {
-  readonly cri: Cri;
-  readonly clock: Clock;
-  readonly containers: Pick<CriContainers, 'container'>;
-  readonly execs: ContainerExecs;
-};
+import { type Cri, callUnlessAbsent } from '../cri.ts';
+import { verboseInfoOf } from '../cri-status.ts';
+import { type ProcessSpec, processSpecIn } from './process-spec.ts';
 
 export type ExecTarget = {
   readonly id: string;
-  /** Undefined if the container's execs cannot be found (`bundleOf`). */
-  readonly bundle: string | undefined;
+  /** Of the main process. */
+  readonly pid: number;
+  readonly process: ProcessSpec;
   readonly hasStdin: boolean;
   readonly hasTerminal: boolean;
-  /** Call it once a command has started. Never rejects. */
-  correctOomScores(): Promise<void>;
+  readonly isRunc: boolean;
+  /** The container's `oom_score_adj`. */
+  readonly score: number;
 };
 
-/** Rejects with runtime-failed if containerd does not have the container. */
-export async function execTarget(
-  { containers }: ExecComponents,
-  id: string,
-  signal: AbortSignal,
-): Promise<ExecTarget> {
-  const info = (await containers.container(id, signal))?.info;
-  if (!info) throw new SkeinError('runtime-failed', `containerd has no container ${id}`);
-  const { pid = 0, config, runtimeOptions, runtimeSpec } = info;
-  const isRunc = basename(runtimeOptions?.binary_name || 'runc') === 'runc';
-  const score = runtimeSpec?.process?.oomScoreAdj ?? 0;
+/** Rejects with runtime-failed unless the container runs. */
+export async function execTarget(cri: Cri, id: string, signal: AbortSignal): Promise<ExecTarget> {
+  const found = await callUnlessAbsent('inspecting the container', signal, (options) =>
+    cri.runtime.containerStatus({ containerId: id, verbose: true }, options),
+  );
+  if (!found?.status) throw new SkeinError('runtime-failed', `containerd has no container ${id}`);
+  const { pid, config, runtimeOptions, runtimeSpec } = verboseInfoOf(found.info);
+  const process = pid ? processSpecIn(found.info['info'] ?? '') : undefined;
+  if (!pid || !process) {
+    throw new SkeinError('runtime-failed', `the container ${id} is not running`);
+  }
   return {
-    id,
-    bundle: await bundleOf(id, pid),
+    id: found.status.id,
+    pid,
+    process,
     hasStdin: config?.stdin ?? false,
     hasTerminal: config?.tty ?? false,
-    correctOomScores: async () => (isRunc ? undefined : correctOomScores({ id, pid, score })),
+    isRunc: basename(runtimeOptions?.binary_name || 'runc') === 'runc',
+    score: runtimeSpec?.process?.oomScoreAdj ?? 0,
   };
 }

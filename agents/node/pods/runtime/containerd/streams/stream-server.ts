@@ -1,4 +1,4 @@
-/** Connects to the URL that CRI's Exec or Attach has returned. */
+/** Connects to the URL that CRI's Attach has returned. */
 
 import { Socket } from 'node:net';
 import { SkeinError } from '../../../../../../src/lib/errors.ts';
@@ -15,8 +15,8 @@ const UPGRADE = {
 type Done = (error?: Error | null) => void;
 
 /**
- * containerd closes when a command ends, also while input is being written. Node would destroy the
- * socket at the failed write, and so lose the output and the exit code that are not read yet.
+ * containerd closes when the container ends, also while input is being written. Node would destroy the
+ * socket at the failed write, and so lose the output and the status that are not read yet.
  */
 class ReadToEndSocket extends Socket {
   override _write(chunk: Buffer, encoding: BufferEncoding, done: Done): void {
@@ -34,7 +34,7 @@ export function connectToStreamServer(url: string, signal: AbortSignal): Promise
   if (protocol !== 'http:') {
     throw new SkeinError(
       'config-invalid',
-      'containerd serves exec and attach over TLS: remove enable_tls_streaming from /etc/containerd/config.toml, and restart containerd',
+      'containerd serves attach over TLS: remove enable_tls_streaming from /etc/containerd/config.toml, and restart containerd',
     );
   }
   const address = { host: hostname.replace(/^\[|\]$/g, ''), port: Number(port) };
