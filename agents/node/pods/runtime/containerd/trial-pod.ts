@@ -31,7 +31,7 @@ export async function tryPod(socketPath: string, signal: AbortSignal): Promise<s
   await using undo = new AsyncDisposableStack();
   const logRoot = await mkdtemp(join(tmpdir(), 'skein-trial-'));
   undo.defer(() => rm(logRoot, { recursive: true, force: true }));
-  const runtime = new ContainerdRuntime({ socketPath, logRoot, execRoot: join(logRoot, 'execs') });
+  const runtime = new ContainerdRuntime({ socketPath, logRoot });
   undo.defer(() => runtime.cri.close());
   const removeLater = (id: string): string => {
     undo.defer(() => runtime.remove(id, AbortSignal.timeout(CLEANUP_DEADLINE_MS)));
@@ -71,7 +71,7 @@ export async function tryPod(socketPath: string, signal: AbortSignal): Promise<s
     const request = { ...common, sandboxId, sandbox, name: 'trial', command };
     const id = removeLater(await runtime.create(request, signal));
     await runtime.start(id, signal);
-    // The port's `execSync` uses containerd's streaming server, on a loopback that a lab is outside of.
+    // The port's `execSync` needs FIFOs in the shim's /run, which a lab is outside of.
     const { exitCode, stderr } = await call('running a command', signal, (options) =>
       runtime.cri.runtime.execSync({ containerId: id, cmd: ['/bin/sleep', '0'] }, options),
     );

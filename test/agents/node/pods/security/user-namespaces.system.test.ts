@@ -8,6 +8,7 @@ import { ContainerdRuntime } from '../../../../../agents/node/pods/runtime/conta
 import { systemMounter } from '../../../../../agents/node/pods/volumes/mounter.ts';
 import { type ContainerdOptions, startContainerd } from '../../../../support/containerd.ts';
 import { enterOwnNetwork } from '../../../../support/own-network.ts';
+import { PIPES, resultOf } from '../runtime/commands.ts';
 import { isReady, NODE, TestNode } from '../support/cluster.ts';
 import { shell } from '../support/streams.ts';
 
@@ -60,6 +61,13 @@ await t.test('user namespaces: on containerd 2', async (t) => {
     '0\n0\n',
   );
   t.match(await one.run('cat /proc/mounts'), / \/proc\/sys /);
+
+  for (const tty of [false, true]) {
+    const command = ['sh', '-c', 'read word; echo "$word $(busybox id -u)" >/dev/stdout'];
+    const session = await runtime.exec(one.id, { ...PIPES, tty, command }, signal);
+    await session.writeStdin(Buffer.from('user\n'));
+    t.match(await resultOf(session), { stdout: /user 0/, exit: { code: 0 } }, `terminal: ${tty}`);
+  }
 
   await node.restartAgent();
   const two = await start('two', { securityContext: { procMount: 'Unmasked' } });
