@@ -49,9 +49,9 @@ export async function unpack(
     const key = `skein-unpack-${randomUUID()}`;
     const parent = chain[at - 1] ?? '';
     const { mounts } = await api.snapshots.prepare({ snapshotter, key, parent }, lease);
-    // A loaded image cannot be pulled again, so its files must survive a power cut.
-    const syncFs = at === layers.length - 1;
-    const { applied } = await api.diff.apply({ diff: blob, mounts, syncFs }, lease);
+    // A loaded image cannot be pulled again, so its files must survive a power cut. Each layer is
+    // synced before its commit, because a later load reuses every snapshot that it finds.
+    const { applied } = await api.diff.apply({ diff: blob, mounts, syncFs: true }, lease);
     if (applied?.digest !== diffId) throw wrongLayer(diffId, applied?.digest);
     await api.snapshots
       .commit({ snapshotter, key, name }, lease)
