@@ -95,6 +95,18 @@ export class BlobStore {
     }
   }
 
+  /**
+   * Stores files, as `addFile` does, until one has the digest. If none has it and one could not be
+   * stored, rejects with that error.
+   */
+  async addOneOf(paths: readonly string[], digest: string): Promise<void> {
+    const errors: unknown[] = [];
+    for (const path of paths)
+      if ((await this.addFile(path).catch((error: unknown) => errors.push(error))) === digest)
+        return;
+    if (errors.length > 0) throw errors[0];
+  }
+
   /** Deletes expired blobs; returns the bytes freed. */
   async sweep(wholeKeptMs = WHOLE_KEPT_MS, partKeptMs = PART_KEPT_MS): Promise<number> {
     const names = await readdir(this.#directory).catch(() => []);

@@ -67,9 +67,8 @@ export class BlobServer implements BlobSource {
       if ((await blobs.sizeOf(digest)) !== undefined) return;
       await this.#checkFreeSpace(image);
       await blobs.sweep();
-      const path = files?.get(digest);
       if (files === undefined) await unpackArchive(await store.save(image.id, stopping), blobs);
-      else if (path !== undefined) await blobs.addFile(path);
+      else await blobs.addOneOf(files.get(digest) ?? [], digest);
     });
   }
 

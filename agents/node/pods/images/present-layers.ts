@@ -19,9 +19,9 @@ export async function presentLayers(
   const files = await store.blobFiles(signal);
   if (files !== undefined) {
     for (const layer of layers) {
-      const path = files.get(layer);
-      if (path !== undefined && (await blobs.sizeOf(layer)) === undefined)
-        await blobs.addFile(path);
+      // The transfer fetches a layer that cannot be copied.
+      if ((await blobs.sizeOf(layer)) === undefined)
+        await blobs.addOneOf(files.get(layer) ?? [], layer).catch(() => {});
     }
     return new Set();
   }

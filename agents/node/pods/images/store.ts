@@ -38,6 +38,12 @@ export type ExportedFiles = {
   readonly excluded: readonly string[];
 };
 
+/**
+ * Files, which may be compressed, by the digest that some image claims for their uncompressed
+ * content. A claim may be false, since containerd does not read a layer that it has unpacked before.
+ */
+export type BlobFiles = ReadonlyMap<string, readonly string[]>;
+
 /** Every call rejects with runtime-failed, and ends early when its signal fires; the caller sets the deadline. */
 export interface ImageStore {
   list(signal: AbortSignal): Promise<readonly StoredImage[]>;
@@ -51,10 +57,10 @@ export interface ImageStore {
    */
   load(archive: AsyncIterable<Uint8Array>, signal: AbortSignal): Promise<readonly string[]>;
   /**
-   * The containerd store's files of all configurations and layers, which may be compressed, by the
-   * digest of their uncompressed content. Undefined for the classic store, which keeps none.
+   * The containerd store's files of all configurations and layers. Undefined for the classic store,
+   * which keeps none.
    */
-  blobFiles(signal: AbortSignal): Promise<ReadonlyMap<string, string> | undefined>;
+  blobFiles(signal: AbortSignal): Promise<BlobFiles | undefined>;
   /** True if the runtime pulled or pushed the image, or cannot rule that out. */
   hasRegistry(image: StoredImage, signal: AbortSignal): Promise<boolean>;
   /** Adds `tags`, in order, to the image called `name`. Then untags `name`, unless it is an id. */

@@ -1,10 +1,12 @@
 /** Reads the files of containerd's content store, which Docker may use too. */
 
 import { existsSync } from 'node:fs';
-import { readFile } from 'node:fs/promises';
+import { readFile, stat } from 'node:fs/promises';
 import { join } from 'node:path';
+import { appendTo } from '../../../../src/lib/append-to.ts';
 import { ARCHITECTURE } from '../../../../src/lib/architecture.ts';
-import { layersOf } from '../images/archive.ts';
+import { CONFIG_BYTES_MAX, layersOf } from '../images/archive.ts';
+import type { BlobFiles } from '../images/store.ts';
 
 export type Descriptor = {
   readonly mediaType: string;
@@ -23,6 +25,10 @@ export type Manifest = {
 /** The start of the label that containerd gives to content that it has pulled or pushed. */
 export const SOURCE_LABEL = 'containerd.io/distribution.source.';
 
+/** The size of manifest that OCI asks registries to accept. */
+export const MANIFEST_BYTES_MAX = 4 * 1024 * 1024;
+
+/** A manifest or configuration above its limit counts as absent: parsing it would hold the event loop. */
 export class ContentFiles {
   readonly directory: string;
 
@@ -40,7 +46,7 @@ export class ContentFiles {
   /** The manifest with this digest, or this machine's manifest in the index with this digest. */
   async manifestOf(digest: string): Promise<Manifest | undefined> {
     // An index lists all platforms; only those that were pulled are present.
-    const path = this.fileOf(digest);
+    const path = await this.#fileUpTo(digest, MANIFEST_BYTES_MAX);
     if (path === undefined) return undefined;
     const manifest = JSON.parse(await readFile(path, 'utf8')) as Manifest;
     for (const listed of manifest.manifests?.filter(runsHere) ?? []) {
@@ -53,7 +59,7 @@ export class ContentFiles {
   /** The files of an image's configuration and layers, by the digest of their uncompressed content. */
   async filesOf(digest: string): Promise<ReadonlyMap<string, string>> {
     const { config, layers = [] } = (await this.manifestOf(digest)) ?? {};
-    const configPath = config && this.fileOf(config.digest);
+    const configPath = config && (await this.#fileUpTo(config.digest, CONFIG_BYTES_MAX));
     if (!config || !configPath) return new Map();
     const files = new Map([[config.digest, configPath]]);
     for (const [at, layer] of layersOf(await readFile(configPath)).entries()) {
@@ -61,6 +67,22 @@ export class ContentFiles {
       if (path !== undefined) files.set(layer, path);
     }
     return files;
+  }
+
+  /** The files of several images, in the images' order. See `ImageStore.blobFiles`. */
+  async candidatesOf(digests: Iterable<string>): Promise<BlobFiles> {
+    const candidates = new Map<string, string[]>();
+    for (const image of new Set(digests)) {
+      // An image may be removed meanwhile, or be an artifact without layers.
+      for (const [digest, path] of await this.filesOf(image).catch(() => []))
+        if (!candidates.get(digest)?.includes(path)) appendTo(candidates, digest, path);
+    }
+    return candidates;
+  }
+
+  async #fileUpTo(digest: string, bytesMax: number): Promise<string | undefined> {
+    const path = this.fileOf(digest);
+    return path !== undefined && (await stat(path)).size <= bytesMax ? path : undefined;
   }
 }
 

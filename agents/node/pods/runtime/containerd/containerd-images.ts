@@ -5,7 +5,13 @@
 
 import { type Clock, systemClock } from '../../../../../src/lib/clock.ts';
 import { SkeinError } from '../../../../../src/lib/errors.ts';
-import type { ExportedFiles, ImageContent, ImageStore, StoredImage } from '../../images/store.ts';
+import type {
+  BlobFiles,
+  ExportedFiles,
+  ImageContent,
+  ImageStore,
+  StoredImage,
+} from '../../images/store.ts';
 import type { RuntimeOptions } from '../options.ts';
 import { Cri, call } from './cri.ts';
 import { findImage, type InspectedImage, isStandIn, listImages } from './images/cri-view.ts';
@@ -47,7 +53,7 @@ class ContainerdImages implements ImageStore {
     return this.#native('loading images', signal, (api) => loadArchive(api, archive, signal));
   }
 
-  async blobFiles(signal: AbortSignal): Promise<ReadonlyMap<string, string>> {
+  async blobFiles(signal: AbortSignal): Promise<BlobFiles> {
     const images = await this.list(signal);
     const { blobFilesOf } = await import('./images/image-content.ts');
     return this.#native('listing layers', signal, (api) => blobFilesOf(api, images, signal));

@@ -5,7 +5,13 @@ import type Docker from 'dockerode';
 import { abortError } from '../../../../../src/lib/async.ts';
 import { systemClock } from '../../../../../src/lib/clock.ts';
 import { SkeinError } from '../../../../../src/lib/errors.ts';
-import type { ExportedFiles, ImageContent, ImageStore, StoredImage } from '../../images/store.ts';
+import type {
+  BlobFiles,
+  ExportedFiles,
+  ImageContent,
+  ImageStore,
+  StoredImage,
+} from '../../images/store.ts';
 import {
   ContainerdStore,
   type DockerInfo,
@@ -96,19 +102,13 @@ class DockerImages implements ImageStore {
     };
   }
 
-  async blobFiles(signal: AbortSignal): Promise<ReadonlyMap<string, string> | undefined> {
+  async blobFiles(signal: AbortSignal): Promise<BlobFiles | undefined> {
     const daemon = await this.#info(signal);
     if (!usesContainerdStore(daemon)) return undefined;
-    const files = new Map<string, string>();
-    for (const { id } of await this.list(signal)) {
-      // An image may be removed meanwhile, or be an artifact without layers.
-      const own = await this.#containerd
-        .content(daemon, signal)
-        .then((content) => content.filesOf(id))
-        .catch(() => []);
-      for (const [digest, path] of own) files.set(digest, path);
-    }
-    return files;
+    const ids = (await this.list(signal)).map(({ id }) => id);
+    // Without the store's directory only transfers to peers fail; `skein doctor` says why.
+    const content = await this.#containerd.content(daemon, signal).catch(() => undefined);
+    return content?.candidatesOf(ids) ?? new Map();
   }
 
   async hasRegistry({ id, digests }: StoredImage, signal: AbortSignal): Promise<boolean> {

@@ -6,7 +6,7 @@ import { timestampMs } from '@bufbuild/protobuf/wkt';
 import { SkeinError } from '../../../../../../src/lib/errors.ts';
 import { packArchive } from '../../../images/archive.ts';
 import { digestOfTag } from '../../../images/names.ts';
-import type { ImageContent, StoredImage } from '../../../images/store.ts';
+import type { BlobFiles, ImageContent, StoredImage } from '../../../images/store.ts';
 import { Code } from '../../../plugins/grpc-error.ts';
 import { SOURCE_LABEL } from '../../content-files.ts';
 import type { Image as ImageRecord } from '../generated/images.generated.ts';
@@ -46,23 +46,17 @@ export async function contentOf(
   };
 }
 
-/** The files of the images' configurations and layers, by the digest of their uncompressed content. */
+/** The files of the images' configurations and layers, in the images' order. */
 export async function blobFilesOf(
   api: NativeApi,
   images: readonly StoredImage[],
   signal: AbortSignal,
-): Promise<ReadonlyMap<string, string>> {
-  const content = await api.contentFiles(signal);
-  const files = new Map<string, string>();
-  for (const image of images) {
-    const records = await recordsOf(api, image, signal);
-    for (const target of new Set(records.map((record) => record.target?.digest ?? ''))) {
-      // An image may be removed meanwhile.
-      for (const [digest, path] of await content.filesOf(target).catch(() => []))
-        files.set(digest, path);
-    }
-  }
-  return files;
+): Promise<BlobFiles> {
+  const targets: string[] = [];
+  for (const image of images)
+    for (const { target } of await recordsOf(api, image, signal))
+      targets.push(target?.digest ?? '');
+  return (await api.contentFiles(signal)).candidatesOf(targets);
 }
 
 /** An archive with the layers as containerd keeps them. Rejects if it has not kept one. */
@@ -75,7 +69,7 @@ export async function saveImage(
   const layers = spec.rootfs?.diff_ids ?? [];
   const files = await filesFor(api, image, signal);
   const pathOf = (digest: string): string => {
-    const path = files.get(digest);
+    const path = files.get(digest)?.[0];
     if (path !== undefined) return path;
     throw new SkeinError('runtime-failed', `containerd has kept no file of ${digest} in ${id}`);
   };
@@ -92,17 +86,17 @@ export async function saveImage(
 }
 
 /**
- * The image's own files, or those of all images if one is missing: a pull skips a layer that is
- * already unpacked, and another image may have that layer in another compression.
+ * The image's own files, and after them those of all images if one is missing: a pull skips a layer
+ * that is already unpacked, and another image may have that layer in another compression.
  */
 async function filesFor(
   api: NativeApi,
   image: InspectedImage,
   signal: AbortSignal,
-): Promise<ReadonlyMap<string, string>> {
+): Promise<BlobFiles> {
   const own = await blobFilesOf(api, [image], signal);
   if ((image.spec.rootfs?.diff_ids ?? []).every((layer) => own.has(layer))) return own;
-  return blobFilesOf(api, await listImages(api.cri, signal), signal);
+  return blobFilesOf(api, [image, ...(await listImages(api.cri, signal))], signal);
 }
 
 /**
