@@ -4,18 +4,24 @@
  *     0.log, 0.log.1, ...    the log of attempt 0, and its rotated files
  *     .0.log.<container id>  empty; says that Skein has made the log, and for which container
  *
- * Other programs, such as a kubelet, use /var/log/pods too. Only a log with a mark counts as
- * abandoned when containerd does not know its container.
+ * Other programs, such as a kubelet, use /var/log/pods too. Only a log with a mark can count as
+ * abandoned.
  */
 
-import { mkdir, readdir, rename, rm, rmdir, writeFile } from 'node:fs/promises';
+import { mkdir, readdir, rename, rm, rmdir, stat, writeFile } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
-import { ifMissing } from '../../../../../src/lib/missing-files.ts';
+import { type Clock, fromMachineMs } from '../../../../../src/lib/clock.ts';
+import { exists, ifMissing } from '../../../../../src/lib/missing-files.ts';
 import { listLogFiles } from '../logs/log-files.ts';
 
 export type MarkedLog = { readonly id: string; readonly logPath: string };
 
 const MARK = /^\.(\d+\.log)\.([0-9a-f]{64})$/;
+/**
+ * containerd does not list a container that it has failed to load, and which may still run. So the
+ * log of an unlisted container stays until nothing has been written to it for this long.
+ */
+export const ABANDONED_MS = 7 * 24 * 3_600_000;
 /** The removal of another container may delete a directory just after it was made. */
 const CREATE_TRIES = 3;
 
@@ -60,6 +66,25 @@ export async function shiftLog(logPath: string, files: number): Promise<void> {
   while (free < files - 1 && found.some(({ age }) => age === free)) free++;
   for (let age = free; age > 0; age--)
     await rename(age === 1 ? logPath : `${logPath}.${age - 1}`, `${logPath}.${age}`);
+}
+
+/** True if no file of the log has been written in the last ABANDONED_MS. */
+export async function isAbandoned(logPath: string, clock: Clock): Promise<boolean> {
+  if (clock.isInDoubt?.()) return false;
+  for (const { path } of await listLogFiles(logPath)) {
+    const found = await stat(path).catch(ifMissing(undefined));
+    if (found && clock.nowMs() - fromMachineMs(clock, found.mtimeMs) < ABANDONED_MS) return false;
+  }
+  return true;
+}
+
+/**
+ * Gives the log of an exited container an empty current file, if a rotation has left it without one.
+ * containerd reopens no log after the exit, and the links for log shippers point to that name.
+ */
+export async function finishRotation(logPath: string): Promise<void> {
+  if ((await exists(logPath)) || !(await exists(`${logPath}.1`))) return;
+  await writeFile(logPath, '', { mode: 0o640, flag: 'a' });
 }
 
 /** The marks go last, so that a later sweep finds what a crash has left. */

@@ -72,6 +72,8 @@ async function rotateIfDue(
 ): Promise<void> {
   let isOpen = true;
   await locked(logPath, async () => {
+    // The exit has been handled, and nothing would make a current file after another shift.
+    signal.throwIfAborted();
     // The file is missing if a rotation was interrupted, or if somebody has deleted it.
     const found = await stat(logPath).catch(ifMissing(undefined));
     isOpen = found !== undefined && found.size < rotation.fileMib * MIB;

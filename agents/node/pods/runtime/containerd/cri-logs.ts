@@ -12,7 +12,7 @@ import { readLog, readOptionsOf } from '../logs/log-reader.ts';
 import type { LogRotation } from '../options.ts';
 import { type Cri, call, callUnlessAbsent } from './cri.ts';
 import { type CriEvents, splitLabel } from './cri-events.ts';
-import { createLog, deleteLog, markedLogs } from './cri-log-files.ts';
+import { createLog, deleteLog, finishRotation, isAbandoned, markedLogs } from './cri-log-files.ts';
 import { rotateWhileRunning } from './cri-log-rotation.ts';
 
 type Deps = { readonly cri: Cri; readonly clock: Clock; readonly events: CriEvents };
@@ -110,6 +110,7 @@ export class CriLogs {
     else this.#stopRotation(id);
     for (const [wake, followed] of this.#followers) if (followed === id) wake();
     // After a failure the mark stays, and the next resync finds it.
+    if (kind === 'exited') this.#finishRotation(logPath).catch(() => {});
     if (kind === 'removed') this.remove(id, logPath).catch(() => {});
   }
 
@@ -119,8 +120,7 @@ export class CriLogs {
     const [key, value] = splitLabel(label);
     while (!signal.aborted) {
       try {
-        // A mark is made after its container. So if the marks are read first, a container that is
-        // missing from the list has been removed.
+        // A mark is made after its container, so the marks are read before the list.
         const marked = await markedLogs(join(this.#options.logRoot, 'pods'));
         for (const { id, logPath } of marked) this.#paths.set(id, logPath);
         const { containers } = await cri.runtime.listContainers({}, { signal });
@@ -129,8 +129,13 @@ export class CriLogs {
           if (labels[key] === value && state === ContainerState.CONTAINER_RUNNING)
             this.#startRotation(id);
         }
-        const known = new Set(containers.map(({ id }) => id));
-        for (const { id, logPath } of marked) if (!known.has(id)) await this.remove(id, logPath);
+        const states = new Map(containers.map(({ id, state }) => [id, state]));
+        for (const { id, logPath } of marked) {
+          if (states.get(id) === ContainerState.CONTAINER_EXITED)
+            await this.#finishRotation(logPath);
+          if (!states.has(id) && (await isAbandoned(logPath, clock)))
+            await this.remove(id, logPath);
+        }
         return;
       } catch {
         await sleep(RESYNC_RETRY_MS, clock, signal).catch(() => {});
@@ -147,6 +152,10 @@ export class CriLogs {
     void rotateWhileRunning(deps, { id, rotation }, own.signal).then(() => {
       if (this.#rotations.get(id) === own) this.#rotations.delete(id);
     });
+  }
+
+  #finishRotation(logPath: string): Promise<void> {
+    return this.#locked(logPath, () => finishRotation(logPath));
   }
 
   #stopRotation(id: string): void {

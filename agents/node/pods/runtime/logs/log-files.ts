@@ -78,12 +78,21 @@ async function indexOf(files: readonly LogFile[], file: LogFile): Promise<number
  */
 export async function openNextLogFile(path: string, file: LogFile): Promise<LogFile | undefined> {
   const current = await stat(path).catch(() => undefined);
-  if (current === undefined || current.ino === file.inode) return undefined;
+  if (current?.ino === file.inode) return undefined;
   const files = await openLogFiles(path);
   const at = await indexOf(files, file);
-  const next = files[at + 1];
+  let next = files[at + 1];
+  // No file is current during a rotation, but also while the log is being deleted. Then `file` may
+  // be gone before older files, which must not be read again.
+  if (next && !current && at < 0 && !(await isWrittenLater(next, file))) next = undefined;
   await closeLogFiles(files.filter((other) => other !== next));
   return next;
+}
+
+/** False for a decompressed file, which has no name and not the time of its lines. */
+async function isWrittenLater(one: LogFile, other: LogFile): Promise<boolean> {
+  const [a, b] = await Promise.all([one.handle.stat(), other.handle.stat()]);
+  return a.nlink > 0 && a.mtimeMs > b.mtimeMs;
 }
 
 export async function closeLogFiles(files: readonly LogFile[]): Promise<void> {

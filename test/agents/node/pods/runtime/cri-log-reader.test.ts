@@ -1,6 +1,6 @@
 /** Log files in CRI's format. `log-reader.test.ts` has what the formats share. */
 
-import { appendFile, open, rename, writeFile } from 'node:fs/promises';
+import { appendFile, open, rename, rm, utimes, writeFile } from 'node:fs/promises';
 import fc from 'fast-check';
 import t, { type Test } from 'tap';
 import {
@@ -94,4 +94,25 @@ t.test('CRI logs: a follower gets what reaches a file after its rotation', async
   end.resolve();
   t.equal(await next(), 'late\n');
   t.equal((await chunks.next()).done, true);
+});
+
+t.test('CRI logs: a follower gets the last file of a log that has no current one', async (t) => {
+  const { path } = await logOf(t, entries('stdout F one'));
+  const end = Promise.withResolvers<void>();
+  const log = await readLog(path, { ended: end.promise }, never);
+  await rename(path, `${path}.2`);
+  await writeFile(`${path}.1`, entries('stdout F two'));
+  end.resolve();
+  t.equal(`${Buffer.concat(await Array.fromAsync(log))}`, 'one\ntwo\n');
+});
+
+t.test('CRI logs: a follower repeats no file of a log that is being deleted', async (t) => {
+  const { path } = await logOf(t, entries('stdout F two'));
+  await writeFile(`${path}.1`, entries('stdout F one'));
+  await utimes(`${path}.1`, 1, 1);
+  const end = Promise.withResolvers<void>();
+  const log = await readLog(path, { ended: end.promise }, never);
+  await rm(path);
+  end.resolve();
+  t.equal(`${Buffer.concat(await Array.fromAsync(log))}`, 'one\ntwo\n');
 });

@@ -1,6 +1,15 @@
 /** The logs of real containers, on Docker and on both supported versions of containerd. */
 
-import { mkdir, readdir, readFile, readlink, rename, stat, writeFile } from 'node:fs/promises';
+import {
+  mkdir,
+  readdir,
+  readFile,
+  readlink,
+  rename,
+  stat,
+  utimes,
+  writeFile,
+} from 'node:fs/promises';
 import { dirname } from 'node:path';
 import t, { type Test } from 'tap';
 import { SANDBOX_IMAGE } from '../../../../../agents/node/pods/common/settings.ts';
@@ -155,6 +164,7 @@ function onContainerd(t: Test, containerd: TestContainerd, runtime: ContainerdRu
     await writeFile(foreign, 'x');
     await text(vanished.id, { follow: true });
     await runtime.cri.runtime.removeContainer({ containerId: vanished.id });
+    await utimes(vanished.path, 1, 1);
     const lost = t.rejects(text(living.id, { follow: true }), { message: /containerd was lost/ });
     await until(async () => (await openFiles()).includes(living.path), 'the follower reads');
     await containerd.restart(async () => {
