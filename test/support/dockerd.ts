@@ -74,8 +74,8 @@ export type TestDockerd = {
   readonly directory: string;
   /** Imports an image that contains busybox with the given applets. */
   importBusybox(name: string): Promise<void>;
-  /** Stops the daemon, which ends its containers, and starts it again. */
-  restart(): Promise<void>;
+  /** Stops the daemon, which ends its containers, runs `meanwhile`, and starts it again. */
+  restart(meanwhile?: () => Promise<void>): Promise<void>;
   /** Ends everything the daemon started and removes all of its files. */
   stop(): Promise<void>;
 };
@@ -119,8 +119,9 @@ export async function startDockerd(options: DockerdOptions = {}): Promise<TestDo
     socketPath: daemon.socketPath,
     docker: daemon.docker,
     importBusybox: (name) => daemon.importBusybox(name),
-    restart: async () => {
+    restart: async (meanwhile) => {
       await daemon.end('SIGTERM');
+      await meanwhile?.();
       await daemon.start();
     },
     stop: () => daemon.remove(),

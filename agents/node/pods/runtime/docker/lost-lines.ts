@@ -11,8 +11,13 @@ import { stat } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import type Docker from 'dockerode';
 
-/** How long after a container's exit Docker last wrote its log, and last saved its state. */
-export type ExitDelays = { readonly loggedMs: number; readonly savedMs: number };
+/** How long after a container's exit Docker last wrote its log, saved its state, and started. */
+export type ExitDelays = {
+  readonly loggedMs: number;
+  readonly savedMs: number;
+  /** Negative if the running daemon has seen the exit. */
+  readonly restartedMs: number;
+};
 
 /** Docker's 10 s, less a second for file systems that store only whole seconds. */
 const GIVE_UP_MS = 9_000;
@@ -20,11 +25,11 @@ const GIVE_UP_MS = 9_000;
 const BEHIND_MS = 1_000;
 
 /**
- * Without a late save nothing was dropped. A late save alone says little, since Docker saves the
- * state again at each of its starts. So the log must have been behind as well. Pure.
+ * Without a late save nothing was dropped, nor if the log was not behind. After a restart of Docker
+ * the times say nothing, since it saves every state again at its start. Pure.
  */
-export function isLossPossible({ loggedMs, savedMs }: ExitDelays): boolean {
-  return savedMs >= GIVE_UP_MS && loggedMs >= BEHIND_MS;
+export function isLossPossible({ loggedMs, savedMs, restartedMs }: ExitDelays): boolean {
+  return restartedMs < 0 && savedMs >= GIVE_UP_MS && loggedMs >= BEHIND_MS;
 }
 
 /** False for a container that has not exited, or whose files are gone. */
@@ -39,9 +44,11 @@ export async function mayLackLastLines({
       ({ mtimeMs }) => mtimeMs - exitedAtMs,
       () => 0,
     );
-  const [loggedMs, savedMs] = await Promise.all([
+  const [loggedMs, savedMs, restartedMs] = await Promise.all([
     delayOf(LogPath),
     delayOf(join(dirname(LogPath), 'config.v2.json')),
+    // The API does not tell when Docker started, but each start makes <data root>/runtimes anew.
+    delayOf(join(dirname(LogPath), '../../runtimes')),
   ]);
-  return isLossPossible({ loggedMs, savedMs });
+  return isLossPossible({ loggedMs, savedMs, restartedMs });
 }

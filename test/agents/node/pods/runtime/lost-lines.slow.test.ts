@@ -16,23 +16,32 @@ import { runSandbox, scriptIn } from './requests.ts';
 
 enterOwnNetwork(import.meta.filename);
 t.setTimeout(240_000);
-t.jobs = 3;
+t.jobs = 4;
 
 const never = new AbortController().signal;
 /** Longer than the 10 s that Docker waits for a log, and that containerd gives to an exit. */
 const STARVED_MS = 14_000;
 
-/** Returns what the runtime says and has stored after the flood of so many lines. */
-async function starved(runtime: ContainerRuntime, daemonPid: number, lines: number) {
-  await runtime.ensureSandboxImage(SANDBOX_IMAGE, never);
-  const flood = `busybox yes '' | busybox head -n ${lines}; echo the cause; exit 1`;
-  const script = `trap "${flood}" USR1; echo set; sleep 999 & wait`;
+/** Starts a container that runs `end` and exits when it gets SIGUSR1. */
+async function armed(runtime: ContainerRuntime, end: string) {
+  const script = `trap "${end}; exit 1" USR1; echo set; sleep 999 & wait`;
   const id = await runtime.create(scriptIn(await runSandbox(runtime), script), never);
   await runtime.start(id, never);
   const text = async () =>
     `${Buffer.concat(await Array.fromAsync(await runtime.logs(id, { tailLines: 1 }, never)))}`;
   await until(async () => (await text()) === 'set\n');
-  const pid = (await runtime.inspect(id, never))?.pid ?? Number.NaN;
+  async function outcome() {
+    await until(async () => (await runtime.inspect(id, never))?.state === 'exited');
+    return { last: await text(), warns: (await runtime.inspect(id, never))?.mayLackLastLines };
+  }
+  return { pid: (await runtime.inspect(id, never))?.pid ?? Number.NaN, outcome };
+}
+
+/** Returns what the runtime says and has stored after the flood of so many lines. */
+async function starved(runtime: ContainerRuntime, daemonPid: number, lines: number) {
+  await runtime.ensureSandboxImage(SANDBOX_IMAGE, never);
+  const flood = `busybox yes '' | busybox head -n ${lines}; echo the cause`;
+  const { pid, outcome } = await armed(runtime, flood);
   let untilMs = Number.POSITIVE_INFINITY;
   process.kill(pid, 'SIGUSR1');
   while (performance.now() < untilMs) {
@@ -43,8 +52,7 @@ async function starved(runtime: ContainerRuntime, daemonPid: number, lines: numb
     process.kill(daemonPid, 'SIGCONT');
     await pause(5);
   }
-  await until(async () => (await runtime.inspect(id, never))?.state === 'exited');
-  return { last: await text(), warns: (await runtime.inspect(id, never))?.mayLackLastLines };
+  return outcome();
 }
 
 /** The daemon is this process's child that has the directory in its arguments. */
@@ -64,6 +72,31 @@ t.test('lost lines: Docker drops the last ones, and the inspection says so', asy
   const runtime = createDockerRuntime({ socketPath: dockerd.socketPath });
   t.same(await starved(runtime, await daemonPidOf(dockerd), 900_000), { last: '\n', warns: true });
 });
+
+for (const daemon of ['machine', 'testing'] as const) {
+  t.test(`lost lines: a restart of the ${daemon} Docker causes no warning`, async (t) => {
+    const dockerd = await startDockerd({ daemon, config: { 'live-restore': true } });
+    t.teardown(() => dockerd.stop());
+    await dockerd.importBusybox('busybox:1');
+    const runtime = createDockerRuntime({ socketPath: dockerd.socketPath });
+    await runtime.ensureSandboxImage(SANDBOX_IMAGE, never);
+    const [late, unseen] = [await armed(runtime, 'echo end'), await armed(runtime, 'echo end')];
+    const exit = async ({ pid }: { pid: number }) => {
+      process.kill(pid, 'SIGUSR1');
+      await until(async () => !(await exists(`/proc/${pid}`)));
+    };
+    // Docker stores one container's last line 2 s late, and is down when the other one exits.
+    const daemonPid = await daemonPidOf(dockerd);
+    process.kill(daemonPid, 'SIGSTOP');
+    await exit(late)
+      .then(() => pause(2_000))
+      .finally(() => process.kill(daemonPid, 'SIGCONT'));
+    t.same(await late.outcome(), { last: 'end\n', warns: undefined });
+    await dockerd.restart(() => exit(unseen).then(() => pause(STARVED_MS)));
+    t.same(await late.outcome(), { last: 'end\n', warns: undefined }, 'exited before');
+    t.equal((await unseen.outcome()).warns, undefined, 'exited meanwhile');
+  });
+}
 
 for (const daemon of ['newest', 'oldest'] as const) {
   t.test(`lost lines: the ${daemon} containerd drops none`, async (t) => {
