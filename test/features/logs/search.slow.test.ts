@@ -325,3 +325,14 @@ t.test('logs: the answer is incomplete if it covers an end that may lack lines',
   for (const query of [...others, { kind: 'Pod', name: 'fine' }])
     t.ok((await cluster.search(query)).end.isComplete, JSON.stringify(query));
 });
+
+t.test('logs: the notice of lost last lines does not hide that of earlier ones', async (t) => {
+  const cluster = await LogCluster.start(t);
+  const node = await cluster.addNode('a', { containerLogMaxFiles: 2 });
+  const ended = { atMs: at(2), exitCode: 1, mayLackLastLines: true };
+  for (const letter of 'pqr')
+    await node.run({ pod: letter.repeat(200), files: [said(1), said(2)], ended });
+  const { end } = await cluster.search();
+  t.match(end.unasked[0]?.message, /^the last lines of .* may be missing, as .* store them\. /);
+  t.match(end.unasked[0]?.message, /Lines before \S+Z may be missing: not all are kept there$/);
+});

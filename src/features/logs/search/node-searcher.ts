@@ -35,6 +35,8 @@ export type SearchedNode = {
 /** A run's record without the pod's labels, which could take much memory. */
 type Run = Omit<RunRecord, 'labels'> & { readonly logPath?: string };
 
+type End = Extract<NodeRecord, { type: 'end' }>;
+
 /** The most runs that are read at once. Each may hold three processes and their pipes. */
 const OPEN_RUNS_MAX = 128;
 const SOURCES_PER_RECORD = 200;
@@ -45,6 +47,8 @@ const SOURCES_PER_RECORD = 200;
 const END_SLACK_MS = 15_000;
 /** A notice names at most this many containers, and gives only the number of the others. */
 const NAMED_RUNS_MAX = 3;
+/** A replica cuts a message at 500 characters, and the words after the names must fit. */
+const NAMES_CHARACTERS_MAX = 300;
 
 /** Performs one search. */
 export class NodeSearcher {
@@ -85,10 +89,12 @@ export class NodeSearcher {
     yield encode([{ type: 'listed', selected: selected.length }]);
     const lines = tailLines === undefined ? this.#all(runs) : this.#latest(runs, tailLines);
     for await (const batch of lines) if (batch.length > 0) yield encode(batch);
-    // Skein's own searches only quote lines, and would take this for a node that does not answer.
-    if (this.#cutShort.length > 0 && !this.#search.isOwn) this.#problem ??= lossIn(this.#cutShort);
     if (this.#problem !== undefined) throw new SkeinError('runtime-failed', this.#problem);
-    yield encode([await this.#end()]);
+    const end = await this.#end();
+    // Skein's own searches only quote lines, and would take this for a node that does not answer.
+    if (this.#cutShort.length > 0 && !this.#search.isOwn)
+      throw new SkeinError('runtime-failed', lossIn(this.#cutShort) + gapIn(end));
+    yield encode([end]);
   }
 
   /**
@@ -190,7 +196,7 @@ export class NodeSearcher {
     }
   }
 
-  async #end(): Promise<NodeRecord> {
+  async #end(): Promise<End> {
     const { begunPath, ageMsMax, clock } = this.#node;
     const { namespace, namespaceAt, since } = this.#search;
     for (const root of this.#roots) this.#lacksBefore(timeOf(await readDroppedMs(root, namespace)));
@@ -220,8 +226,15 @@ function lastAt({ ended }: Run): string {
 function lossIn(runs: readonly Run[]): string {
   const names = [...new Set(runs.map(({ pod, container }) => `${pod}/${container}`))];
   const more = names.length > NAMED_RUNS_MAX ? ` and ${names.length - NAMED_RUNS_MAX} more` : '';
-  const named = names.slice(0, NAMED_RUNS_MAX).join(', ') + more;
+  const named = names.slice(0, NAMED_RUNS_MAX).join(', ').slice(0, NAMES_CHARACTERS_MAX) + more;
   return `the last lines of ${named} may be missing, as the container runtime was too busy to store them`;
+}
+
+/** Puts `end` into words. A replica reads nothing after `end`, so a failure cannot follow it. */
+function gapIn({ isKeeping, keptSince }: End): string {
+  if (!isKeeping) return '. The logs of removed containers are not kept there';
+  if (keptSince === undefined) return '';
+  return `. Lines before ${keptSince.slice(0, 19)}Z may be missing: not all are kept there`;
 }
 
 function sourceOf({ pod, podUid, container, restartCount, createdAtMs, ended }: Run) {
