@@ -13,6 +13,8 @@ import {
   readDroppedMs,
   readRecord,
 } from '../../../src/features/logs/keep/kept-files.ts';
+import { moveFormer, placeKeptLogs } from '../../../src/features/logs/keep/kept-place.ts';
+import { Ledger } from '../../../src/features/logs/keep/ledger.ts';
 import { recordOf } from '../../../src/features/logs/keep/run-record.ts';
 import { silentLogger as log } from '../../../src/lib/logger.ts';
 import { scratch } from '../../support/data-dir.ts';
@@ -43,8 +45,14 @@ function keeperAt(link: string, options: Partial<KeeperOptions> = {}) {
   return { keeper, keep, rest };
 }
 
-async function setUp(t: Test, options: Partial<KeeperOptions> = {}) {
-  const root = await scratch(t);
+async function inMemory(t: Test): Promise<string> {
+  const root = await mkdtemp('/dev/shm/skein-log-');
+  t.teardown(() => rm(root, { recursive: true }));
+  return root;
+}
+
+async function setUp(t: Test, options: Partial<KeeperOptions> = {}, rootOf = scratch) {
+  const root = await rootOf(t);
   const link = `${await scratch(t)}/kept-logs`;
   const { keeper, keep, rest } = keeperAt(link, options);
   async function ran(spec: RunSpec) {
@@ -148,12 +156,11 @@ t.test('kept logs: they give way on their own disk, as far as needed', async (t)
 });
 
 t.test('kept logs: they follow a change of the runtime, also to another disk', async (t) => {
-  const { root, link, keep, rest, ran, kept } = await setUp(t);
+  const { root, link, keep, rest, ran, kept } = await setUp(t, {}, inMemory);
   const old = await ran({ pod: 'old', files: [[[nowMs - 2, 'one']], [[nowMs - 1, 'two']]] });
   await ran({ pod: 'too-large', files: [noise(nowMs - 5, 1_100)] });
   const before = await readRecord(folderOf(link, old));
-  const other = await mkdtemp('/dev/shm/skein-log-');
-  t.teardown(() => rm(other, { recursive: true }));
+  const other = await scratch(t);
   const run = await writeRun(other, { pod: 'new', runtime: 'containerd', files: [[[nowMs, '3']]] });
   await keep(run);
   t.equal((await stat(run.logPath)).nlink, 2, 'a hard link beside the logs');
@@ -166,4 +173,27 @@ t.test('kept logs: they follow a change of the runtime, also to another disk', a
   t.match(await stat(`${folderOf(link, old)}/1.log.gz`), { mode: 0o100600, mtimeMs: nowMs - 2 });
   t.equal(await readDroppedMs(link, 'shop'), nowMs - 5);
   t.same(await readdir(root), ['containers']);
+});
+
+t.test('kept logs: they are not moved into memory, and expire where they are', async (t) => {
+  const { root, link, ran, kept } = await setUp(t);
+  const old = await ran({ pod: 'old', files: [noise(nowMs - 30_000, 1)] });
+  await placeKeptLogs(link, `${await inMemory(t)}/skein-logs-a`);
+  t.equal(await keeperAt(link).rest(), 'resting');
+  t.same(await kept(), []);
+  t.equal((await filesIn(folderOf(`${link}.former`, old))).length, 1);
+  t.equal(await keeperAt(link, { ageMsMax: 20_000 }).rest(), 'empty');
+  t.same(await readdir(root), ['containers']);
+});
+
+t.test('kept logs: they are not moved to a disk without room', async (t) => {
+  const { link, ran, kept } = await setUp(t, {}, inMemory);
+  await ran({ pod: 'old', files: [noise(nowMs, 1)] });
+  await placeKeptLogs(link, `${await scratch(t)}/skein-logs-a`);
+  const ledgers = { current: new Ledger(link), former: new Ledger(`${link}.former`) };
+  const { blocks, bsize } = await statfs(link);
+  t.notOk(await moveFormer(link, ledgers, blocks * bsize));
+  t.same(await kept(), []);
+  t.ok(await moveFormer(link, ledgers, 0));
+  t.same(await kept(), ['old/0']);
 });

@@ -2,7 +2,7 @@
 
 import { type FileHandle, open, rm, stat, utimes } from 'node:fs/promises';
 import { join } from 'node:path';
-import { keptLogsName } from '../../../../agents/node/common/container-logs.ts';
+import { formerLogsLink, keptLogsName } from '../../../../agents/node/common/container-logs.ts';
 import type { GiveUpWhile } from '../../../../agents/node/common/volume-disk.ts';
 import { logRootOf } from '../../../../agents/node/pods/runtime/logs/log-formats.ts';
 import { beyondHeadroom } from '../../../../agents/node/volumes/deleted-space.ts';
@@ -14,7 +14,7 @@ import { ifMissing } from '../../../lib/missing-files.ts';
 import { writePrivateFile } from '../../../lib/private-file.ts';
 import { pipeThrough } from '../lines/pipeline.ts';
 import { folderOf, linkRun, readRecord } from './kept-files.ts';
-import { moveFormer, placeKeptLogs } from './kept-place.ts';
+import { hasFormer, moveFormer, placeKeptLogs } from './kept-place.ts';
 import { Ledger, type LedgerFile } from './ledger.ts';
 import { decideDrops, dropOrder } from './retention.ts';
 import type { RunRecord } from './run-record.ts';
@@ -47,6 +47,8 @@ export class Keeper {
   readonly #log: Logger;
   readonly #options: KeeperOptions;
   readonly #ledger: Ledger;
+  /** The runs in the former runtime's folder. */
+  readonly #former: Ledger;
   readonly #locks = new KeyedMutex();
   #packing: AbortController | undefined;
 
@@ -55,6 +57,7 @@ export class Keeper {
     this.#log = log;
     this.#options = options;
     this.#ledger = new Ledger(options.link);
+    this.#former = new Ledger(formerLogsLink(options.link));
   }
 
   /** Resolves when a power cut can no longer lose the files. It does not wait for `upkeep`. */
@@ -62,7 +65,9 @@ export class Keeper {
     const { link, nodeName, filesMax } = this.#options;
     const target = join(logRootOf(logPath), keptLogsName(nodeName));
     await this.#locked('link', async () => {
-      if (await placeKeptLogs(link, target)) this.#ledger.invalidate();
+      if (!(await placeKeptLogs(link, target))) return;
+      this.#ledger.invalidate();
+      this.#former.invalidate();
     });
     await this.#ledger.adding(record, async () => {
       if (await readRecord(folderOf(link, record))) return;
@@ -72,59 +77,75 @@ export class Keeper {
 
   /** Drops what exceeds a limit, and compresses or moves one file or run. */
   upkeep(signal: AbortSignal): Promise<Upkeep> {
-    const { link, bytesMax, ageMsMax, reserveBytes } = this.#options;
-    const ledger = this.#ledger;
+    const { bytesMax, ageMsMax, reserveBytes } = this.#options;
     return this.#locked('ledger', async () => {
-      await ledger.refresh();
+      const ledgers = await this.#ledgers();
+      for (const ledger of ledgers) await ledger.refresh();
       // An age limit of 0 turns keeping off, whatever the time is.
       const isAgeKnown = ageMsMax === 0 || !this.#clock.isInDoubt?.();
       const expiredMs = isAgeKnown ? this.#clock.nowMs() - ageMsMax : 0;
-      await ledger.drop(ledger.files().filter(({ endedAtMs }) => endedAtMs < expiredMs));
-      const { waiting = [], settled = [] } = Object.groupBy(ledger.files(), (file) => file.state);
-      await ledger.drop(decideDrops(settled, bytesMax));
-      await ledger.drop(decideDrops(waiting, bytesMax > 0 ? BACKLOG_BYTES_MAX : 0));
-      await this.#dropWhile(async () => (await beyondHeadroom(link)) < reserveBytes);
-      await ledger.forgetDrops(expiredMs);
-      for (const file of ledger.files()) {
-        // While the runtime still has its link to the file, ours takes no extra space, and the file may
-        // grow.
-        if (file.state === 'settled' || (await linksOf(file)) > 1) continue;
-        await this.#pack(file, signal);
-        return 'busy';
+      const files = () => ledgers.flatMap((ledger) => ledger.files());
+      const expired = files().filter(({ endedAtMs }) => endedAtMs < expiredMs);
+      await dropFrom(ledgers, expired);
+      const { waiting = [], settled = [] } = Object.groupBy(files(), (file) => file.state);
+      await dropFrom(ledgers, decideDrops(settled, bytesMax));
+      await dropFrom(ledgers, decideDrops(waiting, bytesMax > 0 ? BACKLOG_BYTES_MAX : 0));
+      for (const ledger of ledgers) {
+        await this.#dropWhile(
+          ledger,
+          async () => (await beyondHeadroom(ledger.root)) < reserveBytes,
+        );
+        await ledger.forgetDrops(expiredMs);
+      }
+      for (const ledger of ledgers) {
+        for (const file of ledger.files()) {
+          // While the runtime still has its link to the file, ours takes no extra space, and the
+          // file may grow.
+          if (file.state === 'settled' || (await linksOf(file)) > 1) continue;
+          await this.#pack(ledger, file, signal);
+          return 'busy';
+        }
       }
       if (await this.#moveFormer()) return 'busy';
-      return ledger.isEmpty ? 'empty' : 'resting';
+      return ledgers.every(({ isEmpty }) => isEmpty) ? 'empty' : 'resting';
     });
   }
 
   readonly giveUpWhile: GiveUpWhile = async (path, isShort) => {
-    const own = await stat(this.#options.link).catch(ifMissing(undefined));
-    if (own?.dev !== (await stat(path)).dev) return;
-    // Stop gzip, which holds the lock and may be slow on a busy node: evictions wait for this call.
-    this.#packing?.abort();
-    await this.#locked('ledger', async () => {
-      await this.#ledger.refresh();
-      await this.#dropWhile(isShort);
-    });
+    for (const ledger of await this.#ledgers()) {
+      const own = await stat(ledger.root).catch(ifMissing(undefined));
+      if (own?.dev !== (await stat(path)).dev) continue;
+      // Stop gzip, which holds the lock and may be slow on a busy node: evictions wait for this call.
+      this.#packing?.abort();
+      await this.#locked('ledger', async () => {
+        await ledger.refresh();
+        await this.#dropWhile(ledger, isShort);
+      });
+    }
   };
 
-  async #dropWhile(isShort: () => Promise<boolean>): Promise<void> {
+  /** The ledgers of the folders that exist, the one with the older runs first. */
+  async #ledgers(): Promise<Ledger[]> {
+    return (await hasFormer(this.#options.link)) ? [this.#former, this.#ledger] : [this.#ledger];
+  }
+
+  async #dropWhile(ledger: Ledger, isShort: () => Promise<boolean>): Promise<void> {
     let bytes = 0;
-    while (this.#ledger.files().length > 0 && (await isShort())) {
+    while (ledger.files().length > 0 && (await isShort())) {
       const goal = bytes + GIVE_UP_BYTES;
       const drops: LedgerFile[] = [];
-      for (const file of dropOrder(this.#ledger.files())) {
+      for (const file of dropOrder(ledger.files())) {
         if (bytes >= goal) break;
         drops.push(file);
         bytes += file.bytes;
       }
-      await this.#ledger.drop(drops);
+      await ledger.drop(drops);
     }
     if (bytes > 0) this.#log.warn({ bytes }, 'gave up kept logs, since their space was needed');
   }
 
   /** A file that cannot be compressed stays as it is, and counts with its full size. */
-  async #pack(file: LedgerFile, signal: AbortSignal): Promise<void> {
+  async #pack(ledger: Ledger, file: LedgerFile, signal: AbortSignal): Promise<void> {
     const { path, writtenAtMs } = file;
     this.#packing = new AbortController();
     const stop = AbortSignal.any([signal, this.#packing.signal]);
@@ -140,12 +161,14 @@ export class Keeper {
     } finally {
       await input?.close();
     }
-    await this.#ledger.settle(file);
+    await ledger.settle(file);
   }
 
   /** A run that cannot be moved stays where searches find it, and the next upkeep tries again. */
   #moveFormer(): Promise<boolean> {
-    return moveFormer(this.#options.link, this.#ledger).catch((error: unknown) => {
+    const { link, reserveBytes } = this.#options;
+    const ledgers = { current: this.#ledger, former: this.#former };
+    return moveFormer(link, ledgers, reserveBytes).catch((error: unknown) => {
       this.#log.warn(
         { error: messageOf(error) },
         'cannot move the kept logs of the former runtime',
@@ -158,6 +181,11 @@ export class Keeper {
     const release = await this.#locks.take(key);
     return work().finally(release);
   }
+}
+
+async function dropFrom(ledgers: readonly Ledger[], files: readonly LedgerFile[]): Promise<void> {
+  for (const ledger of ledgers)
+    await ledger.drop(files.filter(({ path }) => path.startsWith(`${ledger.root}/`)));
 }
 
 const linksOf = ({ path }: LedgerFile): Promise<number> =>

@@ -29,7 +29,7 @@ const FOLDER_BYTES = 4096;
 
 /** Only `adding` may overlap with other calls. */
 export class Ledger {
-  readonly #root: string;
+  readonly root: string;
   /** By folder. */
   readonly #files = new Map<string, readonly LedgerFile[]>();
   readonly #droppedMs = new Map<string, number>();
@@ -44,7 +44,7 @@ export class Ledger {
   #removal: Promise<unknown> = Promise.resolve();
 
   constructor(root: string) {
-    this.#root = root;
+    this.root = root;
   }
 
   get isEmpty(): boolean {
@@ -62,7 +62,7 @@ export class Ledger {
 
   /** Runs `write`. If a write for this run is under way already, returns that write's promise. */
   adding({ namespace, id }: Run, write: () => Promise<void>): Promise<void> {
-    const folder = folderOf(this.#root, { namespace, id });
+    const folder = folderOf(this.root, { namespace, id });
     const written =
       this.#adding.get(folder) ??
       this.#removal.then(write).finally(() => {
@@ -76,16 +76,16 @@ export class Ledger {
   /** Reads the folders that are new, and removes what an interrupted write has left in them. */
   async refresh(): Promise<void> {
     if (!this.#isLoaded) {
-      const all = await listKept(this.#root);
+      const all = await listKept(this.root);
       this.#isLoaded = true;
       this.#files.clear();
-      for (const run of all) this.#added.set(folderOf(this.#root, run), run);
+      for (const run of all) this.#added.set(folderOf(this.root, run), run);
     }
     for (const [folder, run] of [...this.#added]) {
       this.#added.delete(folder);
       if (this.#adding.has(folder)) continue;
       if (run.id !== DROPPED) await this.#read(run);
-      else this.#droppedMs.set(run.namespace, await readDroppedMs(this.#root, run.namespace));
+      else this.#droppedMs.set(run.namespace, await readDroppedMs(this.root, run.namespace));
     }
   }
 
@@ -107,7 +107,7 @@ export class Ledger {
     // space.
     const isNoted = await this.#note(noted);
     for (const file of files) {
-      const folder = folderOf(this.#root, file);
+      const folder = folderOf(this.root, file);
       const left = this.#files.get(folder)?.filter((other) => other !== file) ?? [];
       await rm(left.length > 0 ? file.path : folder, { recursive: true, force: true });
       if (left.length > 0) this.#files.set(folder, left);
@@ -123,7 +123,7 @@ export class Ledger {
   async forgetDrops(beforeMs: number): Promise<void> {
     for (const [namespace, atMs] of this.#droppedMs) {
       if (atMs >= beforeMs) continue;
-      await removePrivateFile(folderOf(this.#root, { namespace, id: DROPPED }));
+      await removePrivateFile(folderOf(this.root, { namespace, id: DROPPED }));
       this.#droppedMs.delete(namespace);
     }
   }
@@ -131,13 +131,13 @@ export class Ledger {
   /** Writes the namespaces' `_dropped` markers. Resolves with false if a write has failed. */
   async #note(droppedMs: ReadonlyMap<string, number>): Promise<boolean> {
     const written = [...droppedMs].map(([namespace, atMs]) =>
-      writePrivateFile(folderOf(this.#root, { namespace, id: DROPPED }), `${Math.ceil(atMs)}`),
+      writePrivateFile(folderOf(this.root, { namespace, id: DROPPED }), `${Math.ceil(atMs)}`),
     );
     return (await Promise.allSettled(written)).every(({ status }) => status === 'fulfilled');
   }
 
   async #read({ namespace, id }: Run, settledPath?: string): Promise<void> {
-    const folder = folderOf(this.#root, { namespace, id });
+    const folder = folderOf(this.root, { namespace, id });
     const endedAtMs = (await readRecord(folder))?.ended?.atMs;
     const found = await filesIn(folder);
     const before = this.#files.get(folder);
