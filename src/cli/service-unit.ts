@@ -40,13 +40,16 @@ export function pendingJoinToken(): string | undefined {
  * absolute path. Settings come from the configuration file. A failed node is restarted without
  * limit, and its log has the reason.
  *
+ * The unit does not want containerd.service, which a machine with Docker may have disabled on
+ * purpose. A node on containerd relies on that service being enabled.
+ *
  * Only percent signs in the path are escaped: systemd expands nothing else in a program's path, and
  * refuses a path with quotes or backslashes.
  */
 export function serviceUnit(program: string): string {
   return `[Unit]
 Description=Skein node
-Wants=network-online.target docker.service containerd.service
+Wants=network-online.target docker.service
 # At a shutdown of the machine the node stops its pods, and needs these until then.
 After=network-online.target docker.service containerd.service dbus.service
 StartLimitIntervalSec=0

@@ -11,6 +11,12 @@ t.test('service: the unit runs the program that printed it', async (t) => {
   await access(program, constants.X_OK);
 });
 
+t.test('service: the unit starts Docker but not containerd, and waits for both', async (t) => {
+  const unit = serviceUnit('/usr/bin/skein');
+  t.match(unit, /^Wants=network-online.target docker.service$/m);
+  t.match(unit, /^After=.* docker.service containerd.service /m);
+});
+
 t.test('service: a percent sign in the path is escaped', async (t) => {
   t.match(serviceUnit('/opt/100% $new/skein'), 'ExecStart="/opt/100%% $new/skein" up\n');
 });
