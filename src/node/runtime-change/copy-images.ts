@@ -35,10 +35,14 @@ const LIST_DEADLINE_MS = 300_000;
 const COPIES = 2;
 /** Below this share of free disk, the collection of images would soon remove the copy again. */
 const FREE_SHARE_MIN = 0.2;
+/** Even irreplaceable images leave this share of the disk free, since the Raft log may be on it. */
+const RESERVED_SHARE = 0.05;
+const MIB = 2 ** 20;
 
 /**
- * Copies the irreplaceable images, and rejects if one of them fails. Then copies the others, as far
- * as the disk has room. Skips what an earlier call has copied. `directory` holds the pins.
+ * Copies the irreplaceable images, and rejects if they do not all fit or one of them fails. Then
+ * copies the others, as far as the disk has room. Skips what an earlier call has copied.
+ * `directory` holds the pins.
  */
 export async function copyImages(
   components: CopyComponents,
@@ -48,6 +52,7 @@ export async function copyImages(
   const { from, log } = components;
   const within = (ms: number) => AbortSignal.any([signal, AbortSignal.timeout(ms)]);
   const copies = await listCopies(from.imageStore, directory, within(LIST_DEADLINE_MS));
+  await requireRoom(components.to, copies, within(LIST_DEADLINE_MS));
   copies.sort((a, b) => Number(b.isIrreplaceable) - Number(a.isIrreplaceable));
   for (const copy of copies) {
     const [image = copy.image.configId] = copy.names;
@@ -94,6 +99,27 @@ function readPins(directory: string): Promise<(image: StoredImage) => boolean> {
   });
 }
 
+/** Rejects with store-full unless the irreplaceable images that the new runtime lacks all fit. */
+async function requireRoom(
+  { imageStore, runtime }: CopyComponents['to'],
+  copies: readonly Copy[],
+  signal: AbortSignal,
+): Promise<void> {
+  let copiedBytes = 0;
+  for (const { image } of copies.filter(({ isIrreplaceable }) => isIrreplaceable)) {
+    if (!(await imageStore.find(image.configId, signal))) copiedBytes += COPIES * image.sizeBytes;
+  }
+  if (copiedBytes === 0) return;
+  const { availableBytes, capacityBytes } = await imageDisk(runtime, signal);
+  const neededBytes = copiedBytes + RESERVED_SHARE * capacityBytes;
+  if (neededBytes <= availableBytes) return;
+  const { rootDir } = await runtime.info(signal);
+  throw new SkeinError(
+    'store-full',
+    `the images that no registry has need ${Math.ceil(neededBytes / MIB)} MiB free in ${rootDir}, which has ${Math.floor(availableBytes / MIB)} MiB; make room, or remove the images that no pod needs`,
+  );
+}
+
 async function copyImage(
   { from, to, log }: CopyComponents,
   { image: { id, configId, sizeBytes }, names, isIrreplaceable }: Copy,
@@ -110,5 +136,17 @@ async function copyImage(
   }
   const copy = await store.find(configId, signal);
   if (copy === undefined) throw new SkeinError('runtime-failed', 'it is missing after its load');
+  // The names move to the copy, so that pods go on with the image that they have run until now.
+  for (const name of names) {
+    const other = await store.find(name, signal);
+    if (other === undefined || other.configId === configId) continue;
+    const keptAs = replacedName(name, other.configId);
+    await store.rename(other.id, [keptAs], signal);
+    log.warn({ image: name, keptAs }, 'the new runtime had another image of this name');
+  }
   await store.rename(copy.id, names, signal);
 }
+
+/** `app:replaced-<12 digits of the id>` for `app:1`. */
+const replacedName = (name: string, configId: string): string =>
+  `${name.slice(0, name.lastIndexOf(':'))}:replaced-${configId.replace('sha256:', '').slice(0, 12)}`;
