@@ -22,7 +22,6 @@ import { createPodNetwork } from '../../agents/node/network/pod-network.ts';
 import { removeServiceRoutes } from '../../agents/node/network/service-routes.ts';
 import { removeEncryption } from '../../agents/node/network/wireguard/open.ts';
 import { removeControlGroups } from '../../agents/node/pods/cgroups/groups.ts';
-import { SANDBOX_IMAGE } from '../../agents/node/pods/common/settings.ts';
 import { removeLogLinks } from '../../agents/node/pods/containers/log-links.ts';
 import { ProcessWatchdogs } from '../../agents/node/pods/fencing/watchdog.ts';
 import { unlinkRuntimePlugins } from '../../agents/node/pods/runtime/daemon-queries.ts';
@@ -40,7 +39,15 @@ import type { NodeConfig } from '../settings/settings.ts';
 import { removeContainers, stopContainers } from './end-containers.ts';
 import { undoHostChanges } from './host-changes.ts';
 import { LOG_DIRECTORY } from './host-logs.ts';
+import { emptyAbandoned, removeSandboxImages } from './leave-runtime.ts';
 import { removeInhibitDelay } from './shutdown/logind.ts';
+
+export type CleanUpOptions = {
+  /** Default false. */
+  readonly keepLogs?: boolean;
+  /** The socket of a containerd to empty as well; see `UsedRuntime`. Default none. */
+  readonly abandoned?: string | undefined;
+};
 
 const CALL_DEADLINE_MS = 30_000;
 
@@ -48,16 +55,18 @@ const CALL_DEADLINE_MS = 30_000;
 export async function cleanUpHost(
   config: NodeConfig,
   log: Logger,
-  { keepLogs = false } = {},
+  { keepLogs = false, abandoned }: CleanUpOptions = {},
 ): Promise<string[]> {
   const { cniBinDirs, dataDir, nodeName, cgroupRoot } = config;
   const failures: string[] = [];
-  const attempt = async (what: string, work: () => Promise<unknown>): Promise<void> => {
+  const attempt = async (what: string, work: () => Promise<unknown>): Promise<boolean> => {
     try {
       await work();
+      return true;
     } catch (error) {
       failures.push(`${what}: ${messageOf(error)}`);
       log.warn({ error: messageOf(error) }, `${what} could not be removed`);
+      return false;
     }
   };
   // End faults first: a frozen container cannot stop, and the command that undoes a fault may need
@@ -69,25 +78,25 @@ export async function cleanUpHost(
     const { GuardFiles } = await import('./upgrade-guard.ts');
     await new GuardFiles(dataDir).uninstall();
   });
-  const { runtime, imageStore } = await openRuntime(runtimeOf(config), { logRoot: LOG_DIRECTORY });
+  const isAbandonedEmpty =
+    abandoned === undefined ||
+    (await attempt('the containers in containerd', () => emptyAbandoned(config, abandoned, log)));
+  const choice = runtimeOf(config);
+  const { runtime, imageStore } = await openRuntime(choice, { logRoot: LOG_DIRECTORY });
   // Errors are ignored here, because the removal of the containers below reports a failure. A
   // container that is blocked on a stalled volume exits only once that volume is stopped.
   await stopContainers(runtime, nodeName).catch(() => {});
   await attempt('the mounts of volumes', async () =>
     (await import('./stop-volumes.ts')).stopVolumes(dataPaths(dataDir).volumes),
   );
-  await attempt('the containers', async () => {
+  const isEmpty = await attempt('the containers', async () => {
     await removeContainers(runtime, nodeName);
     // Stop the watchdogs only after the removal succeeded: a container that is left must still be
     // killed when its lease expires.
     const watchdogs = new ProcessWatchdogs({ root: dataPaths(dataDir).pods, cgroupRoot });
     await watchdogs.stopAll();
   });
-  await attempt('the sandbox image', async () => {
-    const image = await runtime.image(SANDBOX_IMAGE, deadline());
-    if (image) await imageStore.remove(image.id, deadline());
-    await runtime.removeSandboxStandIn?.(deadline());
-  });
+  await attempt('the sandbox image', () => removeSandboxImages({ runtime, imageStore }));
   await attempt("the pods' volumes in the kubelet directory", async () => {
     const { ViewFiles } = await import('../../agents/node/pods/volumes/kubelet-view/view-files.ts');
     const { systemMounter: mounter } = await import('../../agents/node/pods/volumes/mounter.ts');
@@ -121,11 +130,17 @@ export async function cleanUpHost(
     log,
   });
   await attempt('the addresses of pods', () => pods.collect(new Set(), deadline()));
-  // After the pods' DEL, for which Multus may read the file.
-  await attempt('the CNI configuration', () => removeBuiltInFile(config.cniConfDir));
-  await attempt('the links to CNI plugins', () =>
-    unlinkRuntimePlugins(runtimeOf(config), cniBinDirs, deadline()),
-  );
+  // containerd cannot stop a sandbox without the network's file and plugins, so they stay for the
+  // next attempt while it may have one.
+  if (isAbandonedEmpty && (isEmpty || choice.name === 'docker')) {
+    // After the pods' DEL, for which Multus may read the file.
+    await attempt('the CNI configuration', () => removeBuiltInFile(config.cniConfDir));
+    await attempt('the links to CNI plugins', () =>
+      unlinkRuntimePlugins(choice, cniBinDirs, deadline()),
+    );
+  } else {
+    failures.push('the CNI configuration: containerd needs it to remove the containers');
+  }
   await attempt('the addresses of load balancers', () => removeAnnouncements(log));
   await attempt('the DNS resolver', () => removeResolver());
   await attempt('the daemons', () => stopDaemons());

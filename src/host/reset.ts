@@ -18,6 +18,7 @@ import { cleanUpHost } from './cleanup.ts';
 import { removeFaults } from './end-faults.ts';
 import { withRecordedSettings } from './host-changes.ts';
 import { removeMergedContexts } from './kubeconfig/user-kubeconfig.ts';
+import { usedRuntime } from './runtime-choice.ts';
 
 export type ResetOptions = {
   /**
@@ -43,7 +44,8 @@ export async function installedNode(config: NodeConfig): Promise<string | undefi
 /**
  * Removes the node's containers, network and kubeconfig contexts, and deletes its data directory.
  * Returns a line for each thing that could not be removed. Rejects with config-invalid while the
- * node runs, or when the directory is not that of a node.
+ * node runs, or when the directory is not that of a node, and with data-damaged if the record of its
+ * runtime is invalid.
  */
 export async function resetNode(
   config: NodeConfig,
@@ -68,7 +70,10 @@ export async function resetNode(
       await removeEntries(paths.root, KEPT_WITH_PODS);
     } else {
       const started = await withRecordedSettings({ ...config, nodeName });
-      failures.push(...(await cleanUpHost(started, log, { keepLogs: keepData })));
+      const { endpoint = started.containerRuntimeEndpoint, abandoned } =
+        (await usedRuntime(config.dataDir)) ?? {};
+      const used = { ...started, containerRuntimeEndpoint: endpoint };
+      failures.push(...(await cleanUpHost(used, log, { keepLogs: keepData, abandoned })));
       await unmountBelow(paths.pods);
       if (keepData) return failures;
       for (const error of await removeMergedContexts(paths.root)) {

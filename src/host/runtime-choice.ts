@@ -20,16 +20,19 @@ export type UsedRuntime = {
   readonly abandoned?: string;
 };
 
-/** Returns undefined for a node that has never run pods. Rejects with data-damaged. */
+/** Returns undefined for a node that has neither a cluster nor pods. Rejects with data-damaged. */
 export async function usedRuntime(dataDir: string): Promise<UsedRuntime | undefined> {
-  const { runtime, pods } = dataPaths(dataDir);
+  const { runtime, cluster, pods } = dataPaths(dataDir);
+  const hasPods = await exists(pods);
+  // A start that failed to join has left a record, but nothing in the runtime.
+  if (!hasPods && !(await exists(cluster))) return undefined;
   const recorded = await readRecord(runtime);
   const last = await lastStartEndpoint(dataDir);
   if (last?.isOfOlderRelease) {
     return { endpoint: DOCKER_ENDPOINT, ...(recorded?.startsWith('/') && { abandoned: recorded }) };
   }
   // Release 0.2.0 recorded nothing about its start.
-  const endpoint = recorded ?? last?.endpoint ?? ((await exists(pods)) ? DOCKER_ENDPOINT : '');
+  const endpoint = recorded ?? last?.endpoint ?? (hasPods ? DOCKER_ENDPOINT : '');
   return endpoint === '' ? undefined : { endpoint };
 }
 

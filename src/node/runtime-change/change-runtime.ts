@@ -16,6 +16,7 @@ import { ClusterKey } from '../../encryption/cluster-key.ts';
 import { Keyring } from '../../encryption/keyring.ts';
 import { removeContainers, stopContainers } from '../../host/end-containers.ts';
 import { LOG_DIRECTORY } from '../../host/host-logs.ts';
+import { tidyFormerRuntime } from '../../host/leave-runtime.ts';
 import { abortableWait } from '../../lib/async.ts';
 import { messageOf, SkeinError } from '../../lib/errors.ts';
 import { endpointOf, RUNTIME_TITLES, runtimeOf } from '../../settings/runtime-settings.ts';
@@ -78,6 +79,7 @@ export async function changeRuntime(context: ChangeContext, former: RuntimeChoic
   } catch (error) {
     refuse(`${messageOf(error)}; ${goOn}`);
   }
+  await tidyFormerRuntime({ ...from, ...former }, config.cniBinDirs, shared.log);
   await removeFormerGroups(context, before, after);
   shared.log.info(facts, 'changed the container runtime');
 }

@@ -1,12 +1,10 @@
 /** Makes sure, before a node starts any pod, that no other runtime has containers of the node. */
 
 import { realpath } from 'node:fs/promises';
-import { openRuntime } from '../../../agents/node/pods/runtime/open-runtime.ts';
-import { removeContainers, stopContainers } from '../../host/end-containers.ts';
 import { withRecordedSettings } from '../../host/host-changes.ts';
-import { LOG_DIRECTORY } from '../../host/host-logs.ts';
+import { emptyAbandoned } from '../../host/leave-runtime.ts';
 import { recordRuntime, usedRuntime } from '../../host/runtime-choice.ts';
-import { messageOf, SkeinError } from '../../lib/errors.ts';
+import { SkeinError } from '../../lib/errors.ts';
 import { runtimeOf } from '../../settings/runtime-settings.ts';
 import type { Starting } from '../context.ts';
 import type { ChangeContext } from './change-runtime.ts';
@@ -19,11 +17,11 @@ import type { ChangeContext } from './change-runtime.ts';
 export async function settleRuntime(
   context: ChangeContext & Pick<Starting, 'given' | 'begin'>,
 ): Promise<void> {
-  const { config, given, begin } = context;
+  const { config, given, begin, shared } = context;
   const { dataDir, containerRuntimeEndpoint: wanted } = config;
   const used = await usedRuntime(dataDir);
   if (used?.abandoned) {
-    await emptyAbandoned(context, used.abandoned);
+    await emptyAbandoned(config, used.abandoned, shared.log);
     await recordRuntime(dataDir, used.endpoint);
     throw startAgain();
   }
@@ -49,20 +47,4 @@ async function isSameEndpoint(one: string, other: string): Promise<boolean> {
   const resolve = async (endpoint: string) =>
     endpoint.startsWith('/') ? realpath(endpoint).catch(() => endpoint) : endpoint;
   return (await resolve(one)) === (await resolve(other));
-}
-
-/** An older release has started the pods anew in Docker, so those in containerd run twice. */
-async function emptyAbandoned(
-  { config: { nodeName }, shared: { log } }: ChangeContext,
-  socketPath: string,
-): Promise<void> {
-  log.warn({ socketPath }, 'an older release has run this node with Docker: emptying containerd');
-  const choice = { name: 'containerd', socketPath } as const;
-  const { runtime } = await openRuntime(choice, { logRoot: LOG_DIRECTORY });
-  try {
-    await stopContainers(runtime, nodeName);
-    await removeContainers(runtime, nodeName);
-  } catch (error) {
-    log.warn({ error: messageOf(error) }, 'containers of this node may be left in containerd');
-  }
 }

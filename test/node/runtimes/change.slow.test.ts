@@ -5,6 +5,7 @@ import { mkdir, readdir, readFile, rename, rm, writeFile } from 'node:fs/promise
 import t, { type Test } from 'tap';
 import { removeControlGroups } from '../../../agents/node/pods/cgroups/groups.ts';
 import { nodeFilter } from '../../../agents/node/pods/common/labels.ts';
+import { SANDBOX_IMAGE } from '../../../agents/node/pods/common/settings.ts';
 import { openRuntime } from '../../../agents/node/pods/runtime/open-runtime.ts';
 import { runCommand } from '../../../src/lib/linux/command.ts';
 import { startContainerd } from '../../support/containerd.ts';
@@ -81,6 +82,11 @@ async function drainAndStop(): Promise<void> {
 /** Checks the node after a change to `name`, and leaves it with all three pods. */
 async function expectOnly(t: Test, name: Name, former: Name) {
   t.strictSame(await containersIn(former), [], `nothing is left in ${former}`);
+  t.notOk(await opened[former].imageStore.find(SANDBOX_IMAGE, signal), 'nor its sandbox image');
+  if (former === 'containerd') {
+    t.strictSame(await readdir('/run/cni-bin'), [], 'nor the links to plugins');
+    t.notMatch(await containerd.ctr(['images', 'list', '--quiet']), /pause/, 'nor the stand-in');
+  }
   await untilRunning(2, name);
   await node.kubectl('uncordon node1');
   await node.kubectl('apply --filename=-', WRITER);
@@ -165,10 +171,16 @@ await t.test(
   async (t) => {
     const added = 'sideloaded.invalid/added:1';
     await containerd.importBusybox(added);
+    const displaced = await opened.docker.imageStore.find(IMAGE, signal);
+    await opened.docker.imageStore.rename(displaced?.id ?? '', [added], signal);
     await drainAndStop();
     await node.up(TO_DOCKER);
     await expectOnly(t, 'docker', 'containerd');
-    t.ok(await opened.docker.imageStore.find(added, signal));
+    const idIn = async (name: Name) =>
+      (await opened[name].imageStore.find(added, signal))?.configId;
+    t.equal(await idIn('docker'), await idIn('containerd'));
+    t.not(await idIn('docker'), displaced?.configId, 'the name has moved to the copy');
+    t.match((await opened.docker.imageStore.find(IMAGE, signal))?.tags.join(), /added:replaced-/);
   },
 );
 

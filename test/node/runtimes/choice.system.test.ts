@@ -37,6 +37,7 @@ await t.test('runtime choice: only a new node without Docker takes containerd', 
   t.equal(await choose(dataDir, { dockerSocket: '/run/other.sock' }), 'docker');
   await rm(CONTAINERD_SOCKET);
   t.equal(await choose(dataDir), CONTAINERD_SOCKET, 'containerd has not started');
+  await writeFile(`${dataDir}/cluster.json`, '');
   await writeFile(`${dataDir}/host-changes.json`, '{"settings":{"cgroupRoot":"/"}}');
   t.equal(await choose(dataDir), 'docker', 'a node of release 0.5.0');
 });
@@ -44,6 +45,7 @@ await t.test('runtime choice: only a new node without Docker takes containerd', 
 await t.test('runtime choice: the record holds until the setting names another', async (t) => {
   const dataDir = await newDirectory();
   await recordRuntime(dataDir, '/run/c.sock');
+  await mkdir(`${dataDir}/pods`);
   t.equal(await choose(dataDir), '/run/c.sock');
   t.equal(await choose(dataDir, { containerRuntimeEndpoint: 'docker' }), 'docker');
   await writeFile(`${dataDir}/container-runtime`, 'podman\n');
