@@ -1,6 +1,7 @@
 import { existsSync, readFileSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
 import t from 'tap';
+import { LABEL } from '../../../agents/node/pods/common/labels.ts';
 import { AffectedHosts } from '../../../src/lab/chaos/affected-hosts.ts';
 import { concludeRun } from '../../../src/lab/chaos/evidence.ts';
 import { History } from '../../../src/lab/chaos/history.ts';
@@ -102,22 +103,23 @@ t.test('chaos: errors of a host are excused during a fault and shortly after', a
 
 t.test('chaos: a new container is needless unless its host has lost the former one', async (t) => {
   const affected = new AffectedHosts();
-  let answer = { code: 0, stdout: '' };
-  const containers = new Containers({ tryOnHost: async () => answer } as never, affected);
-  const look = (id: string, code = 0) => {
-    answer = { code, stdout: `uid web ${id}\n` };
+  let answer = Promise.resolve([] as object[]);
+  const containers = new Containers({ runningContainers: () => answer } as never, affected);
+  const labels = { [LABEL.podUid]: 'uid', [LABEL.type]: 'container', [LABEL.container]: 'web' };
+  const look = (id: string, answers = true) => {
+    answer = answers ? Promise.resolve([{ id, labels }]) : Promise.reject(new Error('down'));
     return containers.look('node1');
   };
   await look('1');
   await look('1');
-  await look('2', 1);
+  await look('2', false);
   const interrupted = look('3');
   affected.loseContainers('node1');
   await interrupted;
   await look('4');
   t.strictSame([containers.needless, containers.known, containers.looks], [[], 1, 3]);
   await look('5');
-  t.strictSame(containers.needless, ['web of pod uid on node1 was made anew']);
+  t.strictSame(containers.needless, ['container/web of pod uid on node1 was made anew']);
 });
 
 t.test('chaos: a run that has sampled nothing does not pass', async (t) => {

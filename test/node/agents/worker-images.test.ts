@@ -42,7 +42,7 @@ async function setUp(trusted: boolean) {
     spreading,
     imageStore: { find: async (name: string) => find(name) },
     nodes: {
-      offer: async (name: string) => find(name) && { names: find(name)?.tags },
+      offerToPeer: async (name: string) => find(name) && { names: find(name)?.tags },
       own: { open },
     },
   } as unknown as WorkerImagesComponents['images'];

@@ -22,6 +22,7 @@ import {
   type Group,
   type GroupDriver,
   groupPath,
+  PROBE_GROUP,
   parentName,
   podGroup,
   podsGroup,
@@ -332,6 +333,7 @@ export async function removeControlGroups(
 ): Promise<void> {
   const writer = new GroupWriter({ hierarchies, log: silentLogger }, driver);
   await writer.remove(podsGroup(rootGroup(root)));
+  if (driver === 'systemd') await writer.remove(PROBE_GROUP);
 }
 
 function containerGroup(id: string, driver: GroupDriver, runtime: RuntimeName = 'docker'): string {

@@ -18,6 +18,9 @@ const CLASS: Readonly<Record<QosClass, Group>> = {
   BestEffort: ['besteffort'],
 };
 
+/** The parent of the node's test sandbox, where the runtime has no default that works. */
+export const PROBE_GROUP: Group = ['skein_probe'];
+
 /** Splits --cgroup-root: `/lab/node1` is lab, node1. */
 export function rootGroup(path: string): Group {
   return path.split('/').filter((name) => name !== '');

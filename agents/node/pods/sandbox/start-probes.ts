@@ -3,6 +3,7 @@
 import type { Evidence, Probe } from '../../../../src/contracts/node-health.ts';
 import { messageOf } from '../../../../src/lib/errors.ts';
 import { diskLoadMeter } from '../../../../src/lib/linux/disk-load.ts';
+import { PROBE_GROUP, parentName } from '../cgroups/tree.ts';
 import { withTimeout } from '../common/deadlines.ts';
 import { LABEL } from '../common/labels.ts';
 import type { PodServices } from '../deps.ts';
@@ -19,8 +20,6 @@ const RUNTIME_PERIOD_MS = 10_000;
 /** A small machine that starts many pods needs several seconds for each sandbox. */
 const SANDBOX_PATIENCE_MS = 15_000;
 const PROBE_NAME = 'skein-probe';
-/** containerd's default cgroup for a sandbox is a path, which its systemd driver refuses. */
-const PROBE_SLICE = 'skein_probe.slice';
 /** No container has this label, so the runtime's answer is short on any node. */
 const UNUSED_LABEL = 'dev.skein.none=true';
 /**
@@ -74,6 +73,7 @@ async function startTestSandbox(ports: Ports, signal: AbortSignal): Promise<void
   using _expected =
     network && (await expectRuntimeAttachment({ runtime, network }, { clock, signal }));
   const pod = { namespace: 'kube-system', name: PROBE_NAME, uid: `${PROBE_NAME}-${nodeName}` };
+  // containerd's default cgroup for a sandbox is a path, which its systemd driver refuses.
   const needsSlice =
     runtime.name === 'containerd' && (await runtime.info(signal)).groupDriver === 'systemd';
   const id = await runtime.runSandbox(
@@ -86,7 +86,7 @@ async function startTestSandbox(ports: Ports, signal: AbortSignal): Promise<void
       hostNetwork: connectsItself && network === undefined,
       hostIpc: false,
       pid: 'container',
-      ...(needsSlice && { parentGroup: PROBE_SLICE }),
+      ...(needsSlice && { parentGroup: parentName(PROBE_GROUP, 'systemd') }),
     },
     signal,
   );

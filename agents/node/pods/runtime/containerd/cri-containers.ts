@@ -217,7 +217,7 @@ async function signalContainer(
 }
 
 /** The number of a signal that a pod may name, such as SIGUSR1 or SIGRTMIN+3. Pure. */
-export function signalNumber(name: string): number {
+function signalNumber(name: string): number {
   const [, end, offset = 0] = /^SIGRT(MIN|MAX)([+-]\d+)?$/.exec(name) ?? [];
   if (end) return REAL_TIME[end as keyof typeof REAL_TIME] + Number(offset);
   const signals: Readonly<Record<string, number>> = constants.signals;

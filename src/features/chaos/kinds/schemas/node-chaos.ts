@@ -43,10 +43,7 @@ export const NODE_CHAOS = object({
   value: about('The number or percentage for the mode.', string),
   // Without a duration, `kill` starts the process again at once.
   duration: about('How long it lasts, such as 30s. Not for restart, reboot and power-cut.', string),
-  process: about(
-    "For kill, pause and restart. docker is the node's container runtime, also containerd. Default: skein.",
-    choice('skein', 'docker'),
-  ),
+  process: about('For kill, pause and restart. Default: skein.', choice('skein', 'docker')),
   direction: about(
     'For partition: the packets to the other nodes, those from them, or both (the default).',
     choice('both', 'to', 'from'),

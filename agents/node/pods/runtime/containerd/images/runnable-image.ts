@@ -4,8 +4,9 @@
  * would bypass the pod's security settings and Skein's rules for pulls.
  */
 
-import { readFile } from 'node:fs/promises';
+import { readFile, stat } from 'node:fs/promises';
 import { SkeinError } from '../../../../../../src/lib/errors.ts';
+import { MANIFEST_BYTES_MAX } from '../../content-files.ts';
 import { fullName, inspectImage } from './cri-view.ts';
 import type { NativeApi } from './native-api.ts';
 import { nameImage, recordsOf, type Target, unname } from './records.ts';
@@ -47,7 +48,7 @@ export class RunnableImages {
     }
     throw new SkeinError(
       'config-invalid',
-      `the image ${name} is the checkpoint of a container, which Skein does not restore: use an ordinary image`,
+      `the image ${name} is the checkpoint of a container, which Skein does not restore, or its manifest is above ${MANIFEST_BYTES_MAX / 2 ** 20} MiB: use an ordinary image`,
     );
   }
 
@@ -56,6 +57,8 @@ export class RunnableImages {
     const path = (await this.#api.contentFiles(signal)).fileOf(digest);
     // containerd fails by itself if it cannot read the index.
     if (path === undefined) return true;
+    // No registry needs to accept a larger index, and searching it would hold the event loop.
+    if ((await stat(path)).size > MANIFEST_BYTES_MAX) return false;
     if (isCheckpoint(await readFile(path, 'utf8'))) return false;
     if (this.#ordinary.size >= KNOWN_MAX) this.#ordinary.clear();
     this.#ordinary.add(digest);
