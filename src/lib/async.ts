@@ -71,10 +71,11 @@ export function withDeadline<T>(
 /** Settles like `shared`, or rejects when `signal` fires first; `shared` itself continues. */
 export function abortableWait<T>(shared: Promise<T>, signal: AbortSignal | undefined): Promise<T> {
   if (signal === undefined) return shared;
-  if (signal.aborted) return Promise.reject(abortError(signal));
   return new Promise<T>((resolve, reject) => {
     const onAbort = (): void => reject(abortError(signal));
-    signal.addEventListener('abort', onAbort, { once: true });
+    // Also after an abort `shared` gets its handlers, or its rejection would end the process.
+    if (signal.aborted) onAbort();
+    else signal.addEventListener('abort', onAbort, { once: true });
     shared.then(resolve, reject).finally(() => signal.removeEventListener('abort', onAbort));
   });
 }

@@ -49,6 +49,8 @@ type Connection = { readonly session: ClientHttp2Session; calls: number };
 
 /** The default of gRPC's libraries. */
 export const MESSAGE_BYTES_MAX = 4 * 1024 * 1024;
+/** Node fails every call of a connection whose stream ids have reached 2^31, but keeps it open. */
+const STREAM_ID_MAX = 2 ** 30;
 /** The authority that Go's clients send over Unix sockets. */
 const BASE_URL = 'http://localhost';
 
@@ -118,7 +120,10 @@ class Channel implements GrpcChannel {
 
   #connection(): Connection {
     const last = this.#connections.at(-1);
-    if (last && !last.session.closed && !last.session.destroyed) return last;
+    if (last && !last.session.closed && !last.session.destroyed) {
+      if ((last.session.state.nextStreamID ?? 0) < STREAM_ID_MAX) return last;
+      last.session.close(); // Its open calls go on.
+    }
     const createConnection = () => connect({ path: this.#socketPath });
     const connection = { session: connectHttp2(BASE_URL, { createConnection }), calls: 0 };
     // Each open call gets the error too.

@@ -140,7 +140,8 @@ export class ContainerdRuntime implements ContainerRuntime {
     // Only the pod agent watches, so no other process rotates the same logs or takes over execs.
     this.#logs.maintain(label, signal);
     const onConnected = () => {
-      void this.#streams.releaseAbandoned();
+      // After a failure, the next connection tries again.
+      this.#streams.releaseAbandoned().catch(() => {});
       listener.onConnected();
     };
     const onEvent = (event: ContainerEvent) => listener.onEvent(event);

@@ -77,7 +77,11 @@ export class CriStreams {
   }
 
   #load(): ReturnType<typeof loadCommands> {
-    this.#commands ??= loadCommands(this.#components, this.#execRoot);
+    this.#commands ??= loadCommands(this.#components, this.#execRoot).catch((error: unknown) => {
+      // A load fails while the process has no file descriptor left, so the next call tries again.
+      this.#commands = undefined;
+      throw error;
+    });
     return this.#commands;
   }
 }
