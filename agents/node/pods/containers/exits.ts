@@ -27,6 +27,8 @@ export type ExitedRun = {
 
 /** The exit code of a process that got SIGKILL. */
 export const SIGKILL_EXIT_CODE = 137;
+/** The termination reason that containerd gives to a container that it finds dead when it starts. */
+export const FOUND_DEAD = 'Unknown';
 /** Docker may set OOMKilled this long after it reported the exit. */
 const OOM_FLAG_DELAY_MS = 1_000;
 const OOM_POLL_MS = 50;
@@ -55,7 +57,8 @@ export async function exitOf(
   }
   const { uid = '' } = pod.metadata;
   const oomKilled = await wasOomKilled(services, uid, { info, stopped }, signal);
-  const reason = oomKilled ? 'OOMKilled' : exitCode === 0 ? 'Completed' : 'Error';
+  const failure = info.wasFoundDead ? FOUND_DEAD : 'Error';
+  const reason = oomKilled ? 'OOMKilled' : exitCode === 0 ? 'Completed' : failure;
   const message = await terminationMessage(services, pod, name, info, signal).catch(() => '');
   return {
     containerId: id,

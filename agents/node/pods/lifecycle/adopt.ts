@@ -6,7 +6,7 @@ import { namesContainer } from '../common/container-statuses.ts';
 import { withTimeout } from '../common/deadlines.ts';
 import { LABEL, ownedBy } from '../common/labels.ts';
 import { containerSpec } from '../common/pod-spec.ts';
-import { exitOf } from '../containers/exits.ts';
+import { exitOf, FOUND_DEAD } from '../containers/exits.ts';
 import type { AdoptedContainer } from '../containers/reduce-containers.ts';
 import type { PodServices } from '../deps.ts';
 import { imageIdOf } from '../images/images.ts';
@@ -25,8 +25,6 @@ type Runs = Map<string, ContainerInspection[]>;
 
 /** The exit code that Docker gives to containers that it finds dead when it starts. */
 const FOUND_DEAD_EXIT_CODE = 255;
-/** The termination reason that containerd gives to such containers. */
-const FOUND_DEAD = 'Unknown';
 /** When it starts, Docker marks all dead containers within this time. A reboot takes longer. */
 const FOUND_TOGETHER_MS = 10_000;
 

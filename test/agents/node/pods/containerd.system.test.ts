@@ -42,7 +42,11 @@ t.test(
     const isBack = (pod: Pod | undefined) => isReady(pod) && restarts(pod) === 1;
     // Sooner than the periodic relist would find the exit.
     const after = await node.podUntil('dies', 'runs again', isBack, 25_000);
-    t.equal(after?.status?.containerStatuses?.[0]?.lastState?.terminated?.exitCode, 137);
+    // At its start containerd deletes a task that has no process, and with it the exit code.
+    t.has(after?.status?.containerStatuses?.[0]?.lastState?.terminated, {
+      exitCode: 255,
+      reason: 'Unknown',
+    });
     t.same((await node.pod('stays'))?.status, before?.status);
     t.equal(node.agent.runtimeProblem(), undefined);
   },

@@ -8,6 +8,7 @@ import { readFile } from 'node:fs/promises';
 import { constants } from 'node:os';
 import { sleep } from '../../../../../src/lib/async.ts';
 import type { Clock } from '../../../../../src/lib/clock.ts';
+import { SkeinError } from '../../../../../src/lib/errors.ts';
 import { INT32_MAX } from '../../../../../src/resources/common/values-validation.ts';
 import {
   ContainerState,
@@ -20,7 +21,7 @@ import { type Cri, call, callUnlessAbsent } from './cri.ts';
 import { STOP_SIGNAL } from './cri-config.ts';
 import type { CriLogs } from './cri-logs.ts';
 import { removeDamagedResults } from './cri-network.ts';
-import { type VerboseInfo, verboseInfoOf } from './cri-status.ts';
+import { containerSummary, type VerboseInfo, verboseInfoOf } from './cri-status.ts';
 
 type Found<Kind, Status> = {
   readonly kind: Kind;
@@ -136,18 +137,21 @@ export class CriContainers {
   async #stopWithin(id: string, graceSeconds: number, signal: AbortSignal): Promise<void> {
     // Capped, so that containerd's 64-bit nanoseconds do not overflow.
     const timeout = BigInt(Math.min(Math.ceil(graceSeconds), INT32_MAX));
-    try {
-      await callUnlessAbsent('stopping the container', signal, (options) =>
-        this.#cri.stopContainer({ containerId: id, timeout }, options),
-      );
-    } catch (error) {
-      // containerd fails to signal a process that exits at the same moment, and records that exit
-      // only afterwards.
-      if (!(await this.#hasExited(id, EXIT_RECORD_MS, signal).catch(() => false))) throw error;
-    }
+    const failure = await callUnlessAbsent('stopping the container', signal, (options) =>
+      this.#cri.stopContainer({ containerId: id, timeout }, options),
+    ).then(
+      () =>
+        new SkeinError('runtime-failed', 'the container still runs after its stop', {
+          retryable: true,
+        }),
+      (error: unknown) => error,
+    );
+    // Only the container's state tells the outcome. If the process exits at the same moment, the
+    // call may fail or succeed, and containerd records the exit only afterwards.
+    if (!(await this.#hasExited(id, EXIT_RECORD_MS, signal).catch(() => false))) throw failure;
   }
 
-  /** Waits up to `waitMs` for the container to exit or to be removed. */
+  /** Waits up to `waitMs` until the container does not run: it has exited, is removed, or never started. */
   async #hasExited(id: string, waitMs: number, signal: AbortSignal): Promise<boolean> {
     const { clock } = this.#deps;
     const untilMs = clock.monotonicMs() + waitMs;
@@ -155,7 +159,7 @@ export class CriContainers {
       const answer = await callUnlessAbsent('inspecting the container', signal, (options) =>
         this.#cri.containerStatus({ containerId: id }, options),
       );
-      if (!answer || answer.status?.state === ContainerState.CONTAINER_EXITED) return true;
+      if (!answer?.status || containerSummary(answer.status).state !== 'running') return true;
       if (clock.monotonicMs() >= untilMs) return false;
       await sleep(EXIT_POLL_MS, clock, signal);
     }
