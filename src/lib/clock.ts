@@ -39,6 +39,15 @@ export const systemClock: Clock = {
   soon: (action) => void setImmediate(action),
 };
 
+/**
+ * Like `systemClock`, but a timer keeps the process alive. For code that a command may run while
+ * nothing else is open: the command would otherwise exit in the middle of a wait.
+ */
+export const holdingClock: Clock = {
+  ...systemClock,
+  after: (delayMs, action) => chainTimers(delayMs, action, holdingTimeout),
+};
+
 /** The machine's own wall time, by which the kernel, Docker and other programs go. */
 export function machineNowMs(clock: Pick<Clock, 'nowMs' | 'correctionMs'>): number {
   return clock.nowMs() - (clock.correctionMs?.() ?? 0);
@@ -74,6 +83,11 @@ export function chainTimers(delayMs: number, action: () => void, start: Clock['a
   };
   startPart(delayMs);
   return { cancel: () => timer.cancel() };
+}
+
+function holdingTimeout(delayMs: number, action: () => void): Timer {
+  const handle = setTimeout(action, delayMs);
+  return { cancel: () => clearTimeout(handle) };
 }
 
 function timeout(delayMs: number, action: () => void): Timer {

@@ -21,6 +21,7 @@ export type RuntimeOptions = {
   readonly logRoot?: string;
   /** The FIFOs of commands on containerd are made in this directory. Default `EXEC_ROOT`. */
   readonly execRoot?: string;
+  /** Default: the machine's. Its timers keep the process alive for containerd, whose connection does not. */
   readonly clock?: Clock;
   readonly random?: Random;
 };

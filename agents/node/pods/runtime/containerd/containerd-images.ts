@@ -3,7 +3,7 @@
  * containerd's own services at their first use.
  */
 
-import { type Clock, systemClock } from '../../../../../src/lib/clock.ts';
+import { type Clock, holdingClock } from '../../../../../src/lib/clock.ts';
 import { SkeinError } from '../../../../../src/lib/errors.ts';
 import type {
   BlobFiles,
@@ -26,7 +26,7 @@ class ContainerdImages implements ImageStore {
   readonly #cri: Cri;
   readonly #clock: Clock;
 
-  constructor({ socketPath, clock = systemClock }: RuntimeOptions) {
+  constructor({ socketPath, clock = holdingClock }: RuntimeOptions) {
     this.#cri = new Cri(socketPath);
     this.#clock = clock;
   }

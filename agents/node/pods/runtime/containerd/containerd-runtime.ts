@@ -6,7 +6,7 @@ import type {
   ExecSession,
   LogOptions,
 } from '../../../../../src/contracts/container-streams.ts';
-import { type Clock, systemClock } from '../../../../../src/lib/clock.ts';
+import { type Clock, holdingClock } from '../../../../../src/lib/clock.ts';
 import { exists } from '../../../../../src/lib/missing-files.ts';
 import { entropyRandom } from '../../../../../src/lib/random.ts';
 import type { LinuxContainerUser } from '../../../../common/kinds.ts';
@@ -66,7 +66,7 @@ export class ContainerdRuntime implements ContainerRuntime {
   readonly #images: CriImages;
 
   constructor(options: RuntimeOptions) {
-    const { socketPath, clock = systemClock, random = entropyRandom() } = options;
+    const { socketPath, clock = holdingClock, random = entropyRandom() } = options;
     const { logRoot = '/var/log', logRotation = LOG_ROTATION, execRoot = EXEC_ROOT } = options;
     const cri = new Cri(socketPath);
     this.cri = cri;

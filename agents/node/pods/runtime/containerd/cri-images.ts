@@ -1,6 +1,6 @@
 /** The images of containerd, as far as the runtime port needs them. */
 
-import { type Clock, systemClock } from '../../../../../src/lib/clock.ts';
+import { type Clock, holdingClock } from '../../../../../src/lib/clock.ts';
 import { messageOf } from '../../../../../src/lib/errors.ts';
 import { digestOfTag } from '../../images/names.ts';
 import type {
@@ -34,7 +34,7 @@ export class CriImages {
 
   constructor(cri: Cri, options: RuntimeOptions) {
     this.#cri = cri;
-    this.#clock = options.clock ?? systemClock;
+    this.#clock = options.clock ?? holdingClock;
     this.#answerMs = options.registryAnswerMs ?? REGISTRY_ANSWER_MS;
   }
 

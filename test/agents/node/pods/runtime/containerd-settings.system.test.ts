@@ -11,6 +11,7 @@ import { readDaemon } from '../../../../../agents/node/pods/runtime/containerd/d
 import { NativeApi } from '../../../../../agents/node/pods/runtime/containerd/images/native-api.ts';
 import { RunnableImages } from '../../../../../agents/node/pods/runtime/containerd/images/runnable-image.ts';
 import { systemClock } from '../../../../../src/lib/clock.ts';
+import { runCommand } from '../../../../../src/lib/linux/command.ts';
 import { type ContainerdOptions, startContainerd } from '../../../../support/containerd.ts';
 import { until } from '../../../../support/dockerd.ts';
 import { ARCHITECTURE, tarOf } from '../../../../support/layered-image.ts';
@@ -18,6 +19,7 @@ import { runSandbox, scriptIn } from './requests.ts';
 
 t.setTimeout(120_000);
 t.jobs = 3;
+const ADAPTER = '../../../../../agents/node/pods/runtime/containerd/containerd-runtime.ts';
 const { signal } = new AbortController();
 
 async function start(t: Test, options: ContainerdOptions) {
@@ -106,9 +108,14 @@ t.test("containerd: no sandbox gets another network than the node's", async (t) 
       (await readDaemon(runtime.cri, signal)).status.info['cniconfig']?.includes('"stock"') ?? false
     );
   });
-  await t.rejects(runtime.useNetwork(network, signal), {
-    message: /network "stock" instead of "skein"/,
-  });
+  // In a process of its own, like a command, which must not exit while the adapter waits.
+  const script = `
+    const { ContainerdRuntime } = await import('${import.meta.resolve(ADAPTER)}');
+    await new ContainerdRuntime({ socketPath: '${containerd.socketPath}' })
+      .useNetwork(${JSON.stringify(network)}, new AbortController().signal)
+      .catch((error) => console.log(error.message));`;
+  const said = await runCommand(process.execPath, ['--input-type=module'], { input: script });
+  t.match(said, /network "stock" instead of "skein"/);
   await rm(stock);
   await t.resolves(runtime.useNetwork(network, signal));
 });
