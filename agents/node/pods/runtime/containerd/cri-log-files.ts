@@ -21,7 +21,7 @@ const MARK = /^\.(\d+\.log)\.([0-9a-f]{64})$/;
  * containerd does not list a container that it has failed to load, and which may still run. So the
  * log of an unlisted container stays until nothing has been written to it for this long.
  */
-export const ABANDONED_MS = 7 * 24 * 3_600_000;
+const ABANDONED_MS = 7 * 24 * 3_600_000;
 /** The removal of another container may delete a directory just after it was made. */
 const CREATE_TRIES = 3;
 
