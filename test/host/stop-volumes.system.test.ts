@@ -1,6 +1,5 @@
 /** `stopVolumes` on real loop devices and a real FUSE export, with mounts and a /run of its own. */
 
-import { spawnSync } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { mkdir, readFile, symlink, writeFile } from 'node:fs/promises';
 import { dirname } from 'node:path';
@@ -21,12 +20,10 @@ import { LoopDevice } from '../../src/features/volumes/node/loop-device.ts';
 import { stopVolumes } from '../../src/host/stop-volumes.ts';
 import { runCommand } from '../../src/lib/linux/command.ts';
 import { pointsWithin, readMounts } from '../../src/lib/linux/mounts.ts';
+import { enterUnshared } from '../support/unshared.ts';
 import { until } from '../support/until.ts';
 
-if (process.argv[2] !== 'unshared') {
-  const args = ['--mount', process.execPath, import.meta.filename, 'unshared'];
-  process.exit(spawnSync('unshare', args, { stdio: 'inherit' }).status ?? 1);
-}
+enterUnshared(import.meta.filename, ['--mount']);
 await runCommand('mount', ['-t', 'tmpfs', 'tmpfs', '/run']);
 t.setTimeout(0);
 t.teardown(() => stopDaemons());

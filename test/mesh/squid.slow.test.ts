@@ -12,10 +12,10 @@ import { silentLogger as logger } from '../../src/lib/logger.ts';
 import { createAuthority, issueForServer } from '../../src/lib/x509.ts';
 import { createFleetTransport } from '../../src/mesh/fleet/transport.ts';
 import { HttpsPorts } from '../../src/witness/https-ports.ts';
-import { enterNamespaces } from '../agents/node/ingress/haproxy/harness.ts';
 import { useProxy } from '../support/outbound.ts';
 import { startSquid } from '../support/squid.ts';
 import { testdir } from '../support/testdir.ts';
+import { enterNamespaces } from '../support/unshared.ts';
 import { until } from '../support/until.ts';
 import { startNode } from './support.ts';
 

@@ -31,7 +31,7 @@ type FileOutcome = FileResult & { readonly report: string };
 const NEEDS_OWN_PROCESS =
   /import\W+[\w./-]+\.test\.ts'|memoryUsage|measureTurns|askWithoutStall|SSL_CERT_FILE/;
 /** Such a file runs itself again in namespaces and exits, which a warm process takes for a failure. */
-const RUNS_ITSELF = /^enter(?:Namespaces|OwnNetwork|OwnMachine)\(/m;
+const RUNS_ITSELF = /^enter(?:Unshared|Namespaces|OwnNetwork|OwnMachine)\(/m;
 
 /** The test files (`*.test.ts`) of the repository at `root`, by their paths from there, sorted. */
 export async function findTests(root: string): Promise<string[]> {

@@ -11,7 +11,7 @@ import { checkFirewall } from '../../../src/host/doctor/firewall-checks.ts';
 import { systemClock } from '../../../src/lib/clock.ts';
 import { runCommand } from '../../../src/lib/linux/command.ts';
 import { silentLogger as log } from '../../../src/lib/logger.ts';
-import { enterNamespaces } from '../../agents/node/ingress/haproxy/harness.ts';
+import { enterNamespaces } from '../../support/unshared.ts';
 import { until } from '../../support/until.ts';
 
 enterNamespaces(import.meta.filename);

@@ -1,11 +1,12 @@
 /** A machine for a test's nodes and runtimes: the test's process, with a network and a /run of its own. */
 
-import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
+import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { readFile } from 'node:fs/promises';
 import { Readable } from 'node:stream';
 import { runCommand } from '../../../src/lib/linux/command.ts';
 import { until } from '../../support/dockerd.ts';
+import { enterUnshared } from '../../support/unshared.ts';
 
 export type Outcome = { readonly code: number | null; readonly out: string; readonly err: string };
 
@@ -28,10 +29,7 @@ if (isMainThread) {
 
 /** Call it before anything else: it runs the file again in new namespaces, and exits with its code. */
 export function enterOwnMachine(file: string): void {
-  if (process.argv[2] === 'unshared') return;
-  const again = [process.execPath, file, 'unshared'];
-  const args = ['--net', '--mount', 'sh', '-ec', OWN_DIRECTORIES, 'sh', ...again];
-  process.exit(spawnSync('unshare', args, { stdio: 'inherit' }).status ?? 1);
+  enterUnshared(file, ['--net', '--mount', 'sh', '-ec', OWN_DIRECTORIES, 'sh']);
 }
 
 /** The node `node1` with its files in `directory`. */

@@ -6,7 +6,7 @@ import type { Pod } from '../../../../agents/common/kinds.ts';
 import { ContainerdRuntime } from '../../../../agents/node/pods/runtime/containerd/containerd-runtime.ts';
 import { startContainerd } from '../../../support/containerd.ts';
 import { until } from '../../../support/dockerd.ts';
-import { enterOwnNetwork } from '../../../support/own-network.ts';
+import { enterOwnNetwork } from '../../../support/unshared.ts';
 import { addPodsSuite, startPodsNode } from './pods-suite.ts';
 import { isReady } from './support/cluster.ts';
 import { logsOf, shell } from './support/streams.ts';

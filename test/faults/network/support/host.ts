@@ -3,7 +3,6 @@
  * machine outside. All of them echo UDP and TCP.
  */
 
-import { spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { createServer, type Socket } from 'node:net';
 import { runCommand } from '../../../../src/lib/linux/command.ts';
@@ -61,13 +60,6 @@ const NAT = `table inet services {
     fib saddr . iif oif missing meta nfproto ipv4 drop
   }
 }`;
-
-/** Runs the test file again in a network namespace of its own, and does not return outside it. */
-export function unshareNetwork(file: string): void {
-  if (process.argv[2] === 'unshared') return;
-  const args = ['--net', process.execPath, file, 'unshared', ...process.argv.slice(2)];
-  process.exit(spawnSync('unshare', args, { stdio: 'inherit' }).status ?? 1);
-}
 
 export async function startHost(): Promise<TestHost> {
   const namespaces = new TestNamespaces();

@@ -13,13 +13,10 @@ import { Bind } from '../../../agents/cluster/external-dns/bind.ts';
 import { KEY_SECRET, settingsSecret } from '../../../agents/cluster/external-dns/objects.ts';
 import { node } from '../../../agents/cluster/support.ts';
 import { agentDeps } from '../../../agents/node/common/agent-deps.ts';
-import {
-  createProxy,
-  enterNamespaces,
-  listen,
-} from '../../../agents/node/ingress/haproxy/harness.ts';
+import { createProxy, listen } from '../../../agents/node/ingress/haproxy/harness.ts';
 import { ask } from '../../../e2e/ingress/clients.ts';
 import { PEBBLE_PORT, startPebble } from '../../../support/pebble.ts';
+import { enterNamespaces } from '../../../support/unshared.ts';
 import { ingress, issuer } from './objects.ts';
 import { startWorld } from './world.ts';
 

@@ -20,6 +20,7 @@ import { waitUntil } from '../../../../../src/lab/wait.ts';
 import { systemClock } from '../../../../../src/lib/clock.ts';
 import { runCommand } from '../../../../../src/lib/linux/command.ts';
 import { ask, connect } from '../../../../e2e/ingress/clients.ts';
+import { enterNamespaces } from '../../../../support/unshared.ts';
 import { clientCertificateCases } from './client-certificate-cases.ts';
 import { externalNameCases } from './external-name-cases.ts';
 import {
@@ -28,7 +29,6 @@ import {
   certificateOf,
   createProxy,
   echoAs,
-  enterNamespaces,
   keyPairFor,
   listen,
   startEcho,

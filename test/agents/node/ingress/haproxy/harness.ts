@@ -1,6 +1,5 @@
 /** A real HAProxy and backends on loopback, in namespaces that end with the test file. */
 
-import { spawnSync } from 'node:child_process';
 import { hash } from 'node:crypto';
 import { once } from 'node:events';
 import { mkdtemp, rm } from 'node:fs/promises';
@@ -29,16 +28,6 @@ export type TestProxy = {
 };
 
 export const AUTHORITY = await createAuthority({ commonName: 'haproxy-tests' });
-
-/** Call first: runs the test file again, with a loopback and process ids of its own. */
-export function enterNamespaces(file: string): void {
-  if (process.argv[2] === 'unshared') return;
-  const namespaces = ['--net', '--pid', '--fork', '--mount-proc', '--kill-child'];
-  // The shell stays as process 1, and reaps the daemons' processes.
-  const script = ['sh', '-c', 'ip link set lo up && "$@"; exit', 'sh'];
-  const args = [...namespaces, ...script, process.execPath, file, 'unshared'];
-  process.exit(spawnSync('unshare', args, { stdio: 'inherit' }).status ?? 1);
-}
 
 /** HAProxy starts at the first sync, and is removed when `t` ends. */
 export async function createProxy(t: Test, clock: Clock = systemClock): Promise<TestProxy> {

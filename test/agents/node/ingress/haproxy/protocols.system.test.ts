@@ -13,12 +13,12 @@ import { WebSocket, WebSocketServer } from 'ws';
 import { createAuthority } from '../../../../../src/api/auth/pki.ts';
 import { waitUntil } from '../../../../../src/lab/wait.ts';
 import { ask, askStream, type Call, connect } from '../../../../e2e/ingress/clients.ts';
+import { enterNamespaces } from '../../../../support/unshared.ts';
 import {
   AUTHORITY,
   certificateFor,
   createProxy,
   echoAs,
-  enterNamespaces,
   keyPairFor,
   listen,
   startEcho,

@@ -15,7 +15,8 @@ import type {
 } from '../../../../../agents/common/routing/model.ts';
 import { RULES } from '../../../../../agents/node/ingress/haproxy/names.ts';
 import { ask, type Call } from '../../../../e2e/ingress/clients.ts';
-import { createProxy, enterNamespaces, listen, startEcho } from './harness.ts';
+import { enterNamespaces } from '../../../../support/unshared.ts';
+import { createProxy, listen, startEcho } from './harness.ts';
 import { httpAt, LOOPBACK, ruleTo, stateOf, targetAt } from './models.ts';
 
 enterNamespaces(import.meta.filename);

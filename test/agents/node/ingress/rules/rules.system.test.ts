@@ -1,7 +1,8 @@
 /** All cases share one HAProxy; each has hosts and backends of its own. */
 
 import t from 'tap';
-import { createProxy, enterNamespaces } from '../haproxy/harness.ts';
+import { enterNamespaces } from '../../../../support/unshared.ts';
+import { createProxy } from '../haproxy/harness.ts';
 import { accessCases } from './access-cases.ts';
 import { actionCases } from './action-cases.ts';
 import { bodyCases } from './body-cases.ts';

@@ -11,7 +11,7 @@ import { join } from 'node:path';
 import { stringify } from 'yaml';
 import { waitUntil } from '../../../../../src/lab/wait.ts';
 import { ask } from '../../../../e2e/ingress/clients.ts';
-import { enterNamespaces } from '../haproxy/harness.ts';
+import { enterNamespaces } from '../../../../support/unshared.ts';
 import { LOOPBACK } from '../haproxy/models.ts';
 import { PASSWORD_FILE, RECORDING } from './cases.ts';
 import { askAll, KEY_PAIR, startBackends } from './exchange.ts';

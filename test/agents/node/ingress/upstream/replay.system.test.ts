@@ -3,6 +3,7 @@
 import { readFile } from 'node:fs/promises';
 import t from 'tap';
 import { parse } from 'yaml';
+import { enterNamespaces } from '../../../../support/unshared.ts';
 import {
   ingress,
   item,
@@ -10,7 +11,7 @@ import {
   service,
   translate,
 } from '../../../common/routing/ingress/world.ts';
-import { createProxy, enterNamespaces } from '../haproxy/harness.ts';
+import { createProxy } from '../haproxy/harness.ts';
 import { LOOPBACK, stateOf } from '../haproxy/models.ts';
 import { CASES, CONFIG_MAPS, PASSWORD_FILE, RECORDING, shapesOf } from './cases.ts';
 import { DIFFERENCES } from './differences.ts';

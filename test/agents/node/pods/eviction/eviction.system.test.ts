@@ -6,8 +6,8 @@ import type { Pod } from '../../../../../agents/common/kinds.ts';
 import { Hierarchies } from '../../../../../agents/node/pods/cgroups/hierarchies.ts';
 import { systemMounter } from '../../../../../agents/node/pods/volumes/mounter.ts';
 import { until } from '../../../../support/dockerd.ts';
-import { enterOwnNetwork } from '../../../../support/own-network.ts';
 import { startRuntime } from '../../../../support/runtime.ts';
+import { enterOwnNetwork } from '../../../../support/unshared.ts';
 import { isReady, NODE, TestNode } from '../support/cluster.ts';
 import { shell } from '../support/streams.ts';
 

@@ -28,8 +28,8 @@ import {
 } from '../../../../support/containerd.ts';
 import { until } from '../../../../support/dockerd.ts';
 import { ARCHITECTURE, layeredImage } from '../../../../support/layered-image.ts';
-import { enterOwnNetwork } from '../../../../support/own-network.ts';
 import { startRegistry } from '../../../../support/registry.ts';
+import { enterOwnNetwork } from '../../../../support/unshared.ts';
 import { runSandbox } from '../runtime/requests.ts';
 import { storeConformance } from './store-conformance.ts';
 import { tarOf } from './tar-of.ts';

@@ -12,7 +12,7 @@ import { buildImageArchive } from '../../../../../src/lab/image-archive.ts';
 import { runCommand } from '../../../../../src/lib/linux/command.ts';
 import { removeTree } from '../../../../../src/lib/linux/remove-tree.ts';
 import { until } from '../../../../support/dockerd.ts';
-import { enterOwnNetwork } from '../../../../support/own-network.ts';
+import { enterOwnNetwork } from '../../../../support/unshared.ts';
 import { isReady, TestNode } from '../support/cluster.ts';
 import { execIn, shell } from '../support/streams.ts';
 import { containerId, isGone, remove, restarts } from '../support/world.ts';

@@ -18,7 +18,7 @@ import {
 import { scratch } from '../../../../support/data-dir.ts';
 import { OPEN, pushImage, startDistribution } from '../../../../support/distribution.ts';
 import { serveTls, useProxy } from '../../../../support/outbound.ts';
-import { enterNamespaces } from '../../ingress/haproxy/harness.ts';
+import { enterNamespaces } from '../../../../support/unshared.ts';
 import { pod } from '../support/records.ts';
 import { type ImageDaemonName, startImageDaemon } from './image-daemons.ts';
 import { tarOf } from './tar-of.ts';

@@ -6,9 +6,9 @@ import { type EnsureOptions, Images } from '../../../../../agents/node/pods/imag
 import { Keyring } from '../../../../../agents/node/pods/images/keyring.ts';
 import { systemClock } from '../../../../../src/lib/clock.ts';
 import type { Logger } from '../../../../../src/lib/logger.ts';
-import { enterOwnNetwork } from '../../../../support/own-network.ts';
 import { startRegistry } from '../../../../support/registry.ts';
 import { testdir } from '../../../../support/testdir.ts';
+import { enterOwnNetwork } from '../../../../support/unshared.ts';
 import { pod } from '../support/records.ts';
 import { type ImageDaemon, startImageDaemon } from './image-daemons.ts';
 

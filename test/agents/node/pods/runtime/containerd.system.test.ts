@@ -3,7 +3,7 @@
 import t from 'tap';
 import { ContainerdRuntime } from '../../../../../agents/node/pods/runtime/containerd/containerd-runtime.ts';
 import { startContainerd } from '../../../../support/containerd.ts';
-import { enterOwnNetwork } from '../../../../support/own-network.ts';
+import { enterOwnNetwork } from '../../../../support/unshared.ts';
 import { runtimeConformance } from './conformance.ts';
 
 // containerd serves attach on its loopback.

@@ -4,7 +4,7 @@ import { readFile, writeFile } from 'node:fs/promises';
 import t from 'tap';
 import { readProcessStat } from '../../../../../src/lib/linux/process-stat.ts';
 import { until } from '../../../../support/dockerd.ts';
-import { enterOwnNetwork } from '../../../../support/own-network.ts';
+import { enterOwnNetwork } from '../../../../support/unshared.ts';
 import { PIPES, sh, signal, TestContainer } from './commands.ts';
 import { DAEMONS, startDaemon } from './daemons.ts';
 import { runSandbox } from './requests.ts';

@@ -1,7 +1,7 @@
 /** Exec, attach and exec probes, on Docker and on both versions of containerd. */
 
 import t from 'tap';
-import { enterOwnNetwork } from '../../../../support/own-network.ts';
+import { enterOwnNetwork } from '../../../../support/unshared.ts';
 import { attachSuite } from './attach-suite.ts';
 import { DAEMONS, startDaemon } from './daemons.ts';
 import { execSuite, lossOfTheDaemon } from './exec-suite.ts';

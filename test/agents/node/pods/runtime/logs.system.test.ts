@@ -21,7 +21,7 @@ import type { LogOptions } from '../../../../../src/contracts/container-streams.
 import { exists } from '../../../../../src/lib/missing-files.ts';
 import { startContainerd, type TestContainerd } from '../../../../support/containerd.ts';
 import { startDockerd } from '../../../../support/dockerd.ts';
-import { enterOwnNetwork } from '../../../../support/own-network.ts';
+import { enterOwnNetwork } from '../../../../support/unshared.ts';
 import { until } from '../../../../support/until.ts';
 import { runSandbox, scriptIn } from './requests.ts';
 

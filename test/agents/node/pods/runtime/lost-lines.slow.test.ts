@@ -10,7 +10,7 @@ import { createDockerRuntime } from '../../../../../agents/node/pods/runtime/doc
 import { exists } from '../../../../../src/lib/missing-files.ts';
 import { startContainerd } from '../../../../support/containerd.ts';
 import { startDockerd } from '../../../../support/dockerd.ts';
-import { enterOwnNetwork } from '../../../../support/own-network.ts';
+import { enterOwnNetwork } from '../../../../support/unshared.ts';
 import { until } from '../../../../support/until.ts';
 import { runSandbox, scriptIn } from './requests.ts';
 

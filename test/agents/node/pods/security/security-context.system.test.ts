@@ -10,8 +10,8 @@ import { busyboxTar } from '../../../../../agents/node/pods/runtime/sandbox-imag
 import { systemMounter } from '../../../../../agents/node/pods/volumes/mounter.ts';
 import { TEST_APPLETS } from '../../../../support/dockerd.ts';
 import { layeredImage } from '../../../../support/layered-image.ts';
-import { enterOwnNetwork } from '../../../../support/own-network.ts';
 import { startRuntime } from '../../../../support/runtime.ts';
+import { enterOwnNetwork } from '../../../../support/unshared.ts';
 import { isReady, NODE, TestNode } from '../support/cluster.ts';
 import { logsOf, shell } from '../support/streams.ts';
 

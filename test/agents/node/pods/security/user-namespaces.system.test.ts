@@ -7,7 +7,7 @@ import type { Pod } from '../../../../../agents/common/kinds.ts';
 import { ContainerdRuntime } from '../../../../../agents/node/pods/runtime/containerd/containerd-runtime.ts';
 import { systemMounter } from '../../../../../agents/node/pods/volumes/mounter.ts';
 import { type ContainerdOptions, startContainerd } from '../../../../support/containerd.ts';
-import { enterOwnNetwork } from '../../../../support/own-network.ts';
+import { enterOwnNetwork } from '../../../../support/unshared.ts';
 import { PIPES, resultOf } from '../runtime/commands.ts';
 import { isReady, NODE, TestNode } from '../support/cluster.ts';
 import { shell } from '../support/streams.ts';

@@ -35,7 +35,6 @@ import {
   OWN_NAMESPACE,
   SERVICES,
   startHost,
-  unshareNetwork,
 } from '../../../../faults/network/support/host.ts';
 import {
   connectMs,
@@ -46,10 +45,11 @@ import {
   udpIn,
 } from '../../../../faults/network/support/traffic.ts';
 import { endLease, testLease } from '../../../../faults/support/lease.ts';
+import { enterOwnNetwork } from '../../../../support/unshared.ts';
 import { until } from '../../../../support/until.ts';
 import { injectorContext } from '../support/context.ts';
 
-unshareNetwork(import.meta.filename);
+enterOwnNetwork(import.meta.filename);
 t.setTimeout(600_000);
 const host = await startHost();
 t.teardown(() => host.end());

@@ -14,7 +14,7 @@ import {
   ASSIGNMENT_CONFIG_MAP,
   OWNS_ZONE_LABEL,
 } from '../../../../../src/resources/networking/multicluster.ts';
-import { enterNamespaces } from '../../../../agents/node/ingress/haproxy/harness.ts';
+import { enterNamespaces } from '../../../../support/unshared.ts';
 import { CLIENT, GATEWAY, PORTS, ServicesRig, WEB } from './rig.ts';
 
 enterNamespaces(import.meta.filename);
