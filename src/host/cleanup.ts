@@ -26,6 +26,7 @@ import { removeLogLinks } from '../../agents/node/pods/containers/log-links.ts';
 import { ProcessWatchdogs } from '../../agents/node/pods/fencing/watchdog.ts';
 import { unlinkRuntimePlugins } from '../../agents/node/pods/runtime/daemon-queries.ts';
 import { openRuntime } from '../../agents/node/pods/runtime/open-runtime.ts';
+import { EXEC_ROOT, execRootOf } from '../../agents/node/pods/runtime/options.ts';
 import { removePolicyRules } from '../../agents/node/policy/agent.ts';
 import { removeProxyRules } from '../../agents/node/proxy/cleanup.ts';
 import { routeLocalhost } from '../../agents/node/proxy/kernel.ts';
@@ -96,6 +97,7 @@ export async function cleanUpHost(
     const watchdogs = new ProcessWatchdogs({ root: dataPaths(dataDir).pods, cgroupRoot });
     await watchdogs.stopAll();
   });
+  if (isEmpty) await attempt('the pipes of commands', () => removeExecRoot(nodeName));
   await attempt('the sandbox image', () => removeSandboxImages({ runtime, imageStore }));
   await attempt("the pods' volumes in the kubelet directory", async () => {
     const { ViewFiles } = await import('../../agents/node/pods/volumes/kubelet-view/view-files.ts');
@@ -158,6 +160,11 @@ export async function cleanUpHost(
 }
 
 const deadline = (): AbortSignal => AbortSignal.timeout(CALL_DEADLINE_MS);
+
+async function removeExecRoot(nodeName: string): Promise<void> {
+  await rm(execRootOf(nodeName), { recursive: true, force: true });
+  await rmdir(EXEC_ROOT).catch(() => {}); // Absent, or another node of this machine uses it.
+}
 
 async function removeKeptLogs(link: string): Promise<void> {
   for (const path of [formerLogsLink(link), link]) {

@@ -71,7 +71,7 @@ export async function emptyAbandoned(
 }
 
 /** True if a shim runs a pod of the containerd at `socketPath`. Docker's shims do not count. */
-async function hasPodShims(socketPath: string): Promise<boolean> {
+export async function hasPodShims(socketPath: string): Promise<boolean> {
   const plain = (path = '') => path.replace(/^\/var\/run\//, '/run/');
   for (const pid of (await readdir('/proc')).filter((name) => /^\d+$/.test(name))) {
     // The process may have ended meanwhile.

@@ -18,6 +18,7 @@ import { cleanUpHost } from './cleanup.ts';
 import { removeFaults } from './end-faults.ts';
 import { withRecordedSettings } from './host-changes.ts';
 import { removeMergedContexts } from './kubeconfig/user-kubeconfig.ts';
+import { hasPodShims } from './leave-runtime.ts';
 import { usedRuntime } from './runtime-choice.ts';
 
 export type ResetOptions = {
@@ -44,8 +45,8 @@ export async function installedNode(config: NodeConfig): Promise<string | undefi
 /**
  * Removes the node's containers, network and kubeconfig contexts, and deletes its data directory.
  * Returns a line for each thing that could not be removed. Rejects with config-invalid while the
- * node runs, or when the directory is not that of a node, and with data-damaged if the record of its
- * runtime is invalid.
+ * node runs, or when the directory is not that of a node, with data-damaged if the record of its
+ * runtime is invalid, and with runtime-failed if pods go on in a containerd that does not answer.
  */
 export async function resetNode(
   config: NodeConfig,
@@ -74,6 +75,7 @@ export async function resetNode(
         (await usedRuntime(config.dataDir)) ?? {};
       const used = { ...started, containerRuntimeEndpoint: endpoint };
       failures.push(...(await cleanUpHost(used, log, { keepLogs: keepData, abandoned })));
+      if (failures.length > 0 && !strict) await requireNoPods([endpoint, abandoned], paths.root);
       await unmountBelow(paths.pods);
       if (keepData) return failures;
       for (const error of await removeMergedContexts(paths.root)) {
@@ -89,6 +91,23 @@ export async function resetNode(
   // Last, so that an interrupted reset still recognizes the directory.
   await clearMachineRecord(paths.machine);
   return failures;
+}
+
+/**
+ * Pods outlive a stopped containerd. Their volumes are in the data directory, and so is the record
+ * that tells the next attempt where to find the pods.
+ */
+async function requireNoPods(
+  endpoints: readonly (string | undefined)[],
+  dataDir: string,
+): Promise<void> {
+  for (const endpoint of endpoints) {
+    if (!endpoint?.startsWith('/') || !(await hasPodShims(endpoint))) continue;
+    throw new SkeinError(
+      'runtime-failed',
+      `pods still run in containerd (${endpoint}), so ${dataDir} is kept: start or restart containerd, and run the reset again. If containerd is gone for good, reboot first`,
+    );
+  }
 }
 
 async function removeEntries(path: string, except: readonly string[]): Promise<void> {

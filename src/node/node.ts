@@ -7,7 +7,7 @@ import { EventEmitter } from 'node:events';
 import { flushCompileCache } from 'node:module';
 import { readDuration } from '../../agents/node/pods/eviction/thresholds.ts';
 import { openRuntime } from '../../agents/node/pods/runtime/open-runtime.ts';
-import { EXEC_ROOT } from '../../agents/node/pods/runtime/options.ts';
+import { execRootOf } from '../../agents/node/pods/runtime/options.ts';
 import { checkSocketPath } from '../control/server.ts';
 import { clearStep, recordStep, START_STEPS, type StartStep } from '../control/start-progress.ts';
 import { dataPaths, readNodeFile, takeDataDir, unusable } from '../data-directory/data-dir.ts';
@@ -217,7 +217,7 @@ async function start(
     random: shared.random,
     logRoot: LOG_DIRECTORY,
     // Several nodes may share a machine, and each takes over all execs in its directory.
-    execRoot: `${EXEC_ROOT}/${config.nodeName}`,
+    execRoot: execRootOf(config.nodeName),
     logRotation: { fileMib: config.containerLogMaxMib, files: config.containerLogMaxFiles },
   });
   const context = { ...starting, ...opened, config, paths, begin };

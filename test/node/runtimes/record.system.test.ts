@@ -45,7 +45,17 @@ async function setUp({ hasPods = true } = {}) {
     cniFile,
     recorded: async () => (await readFile(paths.runtime, 'utf8')).trim(),
     settle: () => settleRuntime(context as unknown as Parameters<typeof settleRuntime>[0]),
-    reset: async () => (await resetNode(config, log, { strict: true })).join('\n'),
+    reset: async (strict = true) => (await resetNode(config, log, { strict })).join('\n'),
+  };
+}
+
+/** Starts a process with the flags of a pod's shim. Returns the function that ends it. */
+function startShim(socketPath: string): () => Promise<unknown> {
+  const flags = ['-namespace', 'k8s.io', '-address', socketPath];
+  const shim = spawn('sh', ['-c', 'read line', 'containerd-shim', ...flags]);
+  return () => {
+    shim.stdin.end();
+    return once(shim, 'close');
   };
 }
 
@@ -58,12 +68,10 @@ await t.test('runtime record: after a failed join, another runtime is no change'
 await t.test('runtime record: an abandoned containerd stays in it until it is gone', async (t) => {
   const { paths, socketPath, settle, recorded } = await setUp();
   await writeFile(paths.hostChanges, DOWNGRADED);
-  const flags = ['-namespace', 'k8s.io', '-address', socketPath];
-  const shim = spawn('sh', ['-c', 'read line', 'containerd-shim', ...flags]);
+  const endShim = startShim(socketPath);
   await t.rejects(settle(), /may still run in containerd .*echo docker > .*container-runtime$/);
   t.equal(await recorded(), socketPath);
-  shim.stdin.end();
-  await once(shim, 'close');
+  await endShim();
   await t.rejects(settle(), { code: 'role-changed' });
   t.equal(await recorded(), 'docker');
 });
@@ -72,6 +80,16 @@ await t.test('reset: the CNI file stays while containerd may have sandboxes', as
   const { cniFile, reset } = await setUp();
   t.match(await reset(), /^the CNI configuration: containerd needs it/m);
   t.ok(existsSync(cniFile));
+});
+
+await t.test('reset: the data stays while pods outlive a stopped containerd', async (t) => {
+  const { paths, socketPath, reset } = await setUp();
+  const endShim = startShim(socketPath);
+  await t.rejects(reset(false), /pods still run in containerd .* is kept: start or restart/);
+  t.ok(existsSync(paths.pods));
+  await endShim();
+  await reset(false);
+  t.notOk(existsSync(paths.root));
 });
 
 await t.test('reset: it takes the runtime from the record', async (t) => {

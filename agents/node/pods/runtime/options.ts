@@ -28,6 +28,9 @@ export type RuntimeOptions = {
 
 export const EXEC_ROOT = '/run/skein-execs';
 
+/** Each node has its own directory, because a node releases all commands that it finds there. */
+export const execRootOf = (nodeName: string): string => `${EXEC_ROOT}/${nodeName}`;
+
 /** As a kubelet's: 5 files of 10 MiB for each container. */
 export const LOG_ROTATION: LogRotation = { fileMib: 10, files: 5 };
 
