@@ -439,9 +439,14 @@ export interface ControlGroups {
   configureContainer(podUid: string, containerId: string): Promise<void>;
   /** Sets oom_score_adj of a running container's processes. Never rejects. */
   setOomScore(podUid: string, containerId: string, score: number): Promise<void>;
+  /**
+   * Kills what still runs in the cgroup of an ended container, or else of the whole pod. If a
+   * container's shim is killed, containerd may report an exit although the processes go on.
+   */
+  killLeftovers(podUid: string, containerId?: string): Promise<void>;
   /** Retries limits that could not be set, and restores what systemd has reset. Never rejects. */
   repair(): Promise<void>;
-  /** Removes the pod cgroup. Succeeds if it is absent; rejects while it has processes. */
+  /** Kills what is left in the pod cgroup, and removes it. Succeeds if it is absent. */
   remove(podUid: string): Promise<void>;
 }
 

@@ -72,6 +72,7 @@ export const NO_CONTROL_GROUPS: ControlGroups = {
   oomKills: async () => undefined,
   configureContainer: async () => {},
   setOomScore: async () => {},
+  killLeftovers: async () => {},
   repair: async () => {},
   remove: async () => {},
 };
@@ -178,6 +179,17 @@ class PodGroups implements ControlGroups {
     if (path !== undefined) await this.#hierarchies.setOomScore(path, score);
   }
 
+  async killLeftovers(uid: string, containerId?: string): Promise<void> {
+    const { runtime, log } = this.#components;
+    const { driver } = await this.#prepared();
+    const below = containerId ? `/${containerGroup(containerId, driver, runtime)}` : '';
+    for (const group of this.#possibleGroups(uid)) {
+      const processes = await this.#hierarchies.killAll(groupPath(group, driver) + below);
+      if (processes === 0) continue;
+      log.warn({ uid, containerId, processes }, 'killed processes that the runtime has lost');
+    }
+  }
+
   async repair(): Promise<void> {
     if (this.#repairing || this.#pods.size === 0) return;
     this.#repairing = true;
@@ -196,12 +208,8 @@ class PodGroups implements ControlGroups {
   async remove(uid: string): Promise<void> {
     const writer = await this.#prepared();
     await this.#locked(uid, async () => {
-      const held = this.#pods.get(uid);
-      // After a restart the QoS class of a deleted pod is unknown.
-      const classes: readonly QosClass[] = held
-        ? [held.qos]
-        : ['Guaranteed', 'Burstable', 'BestEffort'];
-      for (const qos of classes) await writer.remove(podGroup(this.#root, qos, uid));
+      await this.killLeftovers(uid);
+      for (const group of this.#possibleGroups(uid)) await writer.remove(group);
       this.#pods.delete(uid);
       this.#oomKills.delete(uid);
     });
@@ -257,6 +265,13 @@ class PodGroups implements ControlGroups {
     for (const path of await this.#hierarchies.children(groupPath(group, writer.driver))) {
       await this.#hierarchies.configureContainer(path);
     }
+  }
+
+  /** The pod's cgroup. After a restart its QoS class is unknown at first, so there are three. */
+  #possibleGroups(uid: string): Group[] {
+    const held = this.#pods.get(uid);
+    const classes: QosClass[] = held ? [held.qos] : ['Guaranteed', 'Burstable', 'BestEffort'];
+    return classes.map((qos) => podGroup(this.#root, qos, uid));
   }
 
   /** Undefined for a pod without a cgroup. */

@@ -120,6 +120,35 @@ export class Hierarchies {
   }
 
   /**
+   * Kills the processes in the cgroup and below it, and waits a moment for their exit. Returns how
+   * many there were. A process that the kernel blocks exits later, but runs no more code of its own.
+   */
+  async killAll(path: string): Promise<number> {
+    const killed = new Set<number>();
+    for (let waits = 0; waits < BUSY_TRIES; ) {
+      // A process of another PID namespace is listed as 0, which kill(2) takes for our own group.
+      const pids = (await this.#processes(path)).map(Number).filter((pid) => pid > 1);
+      if (pids.length === 0) break;
+      const fresh = pids.filter((pid) => !killed.has(pid));
+      for (const pid of fresh) {
+        killed.add(pid);
+        try {
+          process.kill(pid, 'SIGKILL');
+        } catch {
+          // The process has exited.
+        }
+      }
+      // Version 2 has a file that kills all at once, also a process that is just being forked.
+      const killFile = join(await this.#directory('memory', path), 'cgroup.kill');
+      await writeFile(killFile, '1', { flag: 'r+' }).catch(() => {});
+      if (fresh.length > 0) continue;
+      waits++;
+      await new Promise((resolve) => setTimeout(resolve, BUSY_WAIT_MS));
+    }
+    return killed.size;
+  }
+
+  /**
    * Removes the cgroup and its descendants from every hierarchy. Idempotent; rejects while it has
    * processes.
    */

@@ -10,7 +10,7 @@ import type { PodMessage } from '../state/protocol.ts';
 import { type PodRecord, sandboxIPs } from '../state/record.ts';
 import type { Effects } from '../state/step.ts';
 import { unknownExit } from './container-state.ts';
-import { exitOf, SIGKILL_EXIT_CODE } from './exits.ts';
+import { endRun, exitOf, SIGKILL_EXIT_CODE } from './exits.ts';
 import type { HookTarget } from './hooks.ts';
 import { shouldRestart } from './restart-policy.ts';
 import { startContainer } from './start-container.ts';
@@ -164,6 +164,7 @@ async function readExit(
     runtime.inspect(id, inner),
   );
   if (info?.state === 'running') return undefined;
+  if (info === undefined) await endRun(services, record.pod, id, signal);
   const phase = record.containers.get(name)?.phase;
   const startedAtMs = phase && 'startedAtMs' in phase ? phase.startedAtMs : 0;
   const exit = info

@@ -35,7 +35,19 @@ const OOM_POLL_MS = 50;
 
 const TERMINATION_LOG = '/dev/termination-log';
 
-/** The exit of a run, with its reason and termination message. */
+/** Makes sure that a run which the runtime reports as ended, or has forgotten, is really over. */
+export function endRun(
+  { groups, clock }: PodServices,
+  { metadata }: Pod,
+  id: string,
+  signal: AbortSignal,
+): Promise<void> {
+  return withTimeout('groups', { clock, signal }, () =>
+    groups.killLeftovers(metadata.uid ?? '', id),
+  );
+}
+
+/** The exit of a run, with its reason and termination message. Calls `endRun` first. */
 export async function exitOf(
   services: PodServices,
   pod: Pod,
@@ -44,6 +56,7 @@ export async function exitOf(
 ): Promise<ContainerExit> {
   const { clock } = services;
   const { id, exitCode, startedAtMs, finishedAtMs } = info;
+  await endRun(services, pod, id, signal);
   if (startedAtMs === 0) {
     // Created, but never started.
     return {

@@ -64,6 +64,8 @@ async function createSandbox(
   if (attempt === 0) await services.memoryGate.pass(pod, signal);
   await services.devices.prepare(pod, signal);
   const parentGroup = await withTimeout('groups', call, () => groups.ensure(pod));
+  // The runtime may have lost an earlier sandbox with its containers, which must not run twice.
+  await withTimeout('groups', call, () => groups.killLeftovers(pod.metadata.uid ?? ''));
   using _expected = pod.spec.hostNetwork
     ? undefined
     : await expectRuntimeAttachment(services, call);

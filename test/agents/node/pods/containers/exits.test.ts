@@ -8,6 +8,7 @@ import {
 } from '../../../../../agents/node/pods/containers/exits.ts';
 import type { PodServices } from '../../../../../agents/node/pods/deps.ts';
 import type { ContainerInspection } from '../../../../../agents/node/pods/ports.ts';
+import type { Clock } from '../../../../../src/lib/clock.ts';
 import { testdir } from '../../../../support/testdir.ts';
 import { VirtualClock } from '../../../../support/virtual-clock.ts';
 import { MemoryRuntime } from '../memory-runtime.ts';
@@ -87,7 +88,9 @@ t.test('OOMKilled: other exits are not polled', async (t) => {
 });
 
 t.test('termination message: a long file gives its last 4096 bytes', async (t) => {
-  const services = { settings: { root: testdir(t) }, groups: NO_CONTROL_GROUPS } as PodServices;
+  const settings = { root: testdir(t) };
+  const clock: Clock = new VirtualClock();
+  const services = { settings, groups: NO_CONTROL_GROUPS, clock } as PodServices;
   const { hostPath } = await terminationMount(services.settings, pod(), { name: 'main' }, 0);
   const info = { ...killed({}).info, exitCode: 1 };
   for (const text of ['short', `${'x'.repeat(5000)}the cause`]) {
