@@ -49,6 +49,10 @@ export class EntryText {
     return isReady ? line : '';
   }
 
+  get isHolding(): boolean {
+    return this.#held.values().some((pieces) => pieces !== '');
+  }
+
   /** The pieces that are held. Call it when the log has no more entries for now. */
   flush(): string {
     const text = [...this.#held.values()].join('');

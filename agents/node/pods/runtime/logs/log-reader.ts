@@ -27,6 +27,8 @@ export type ReadLogOptions = {
 type Cursor = { readonly file: LogFile; offset: number; rest: Buffer };
 
 const BLOCK_BYTES = 64 * 1024;
+/** How long a follower waits for the rest of a line before it shows the pieces that it has. */
+const PIECE_WAIT_MS = 250;
 const NEWLINE = 0x0a;
 /** Longer entries are corrupt, and dropped. */
 const ENTRY_BYTES_MAX = 1024 * 1024;
@@ -135,6 +137,7 @@ class Reader {
           this.#leaveFile();
           continue;
         }
+        if (!ended && this.#text.isHolding && (await this.#changesSoon(seen))) continue;
         yield* this.#encoded(this.#text.flush());
         if (ended) break;
         await this.#changes?.after(seen);
@@ -143,6 +146,15 @@ class Reader {
     } finally {
       await this.close();
     }
+  }
+
+  /**
+   * The rest of a long line usually follows at once. If its pieces were passed on before, a line of
+   * the other stream could get between them.
+   */
+  async #changesSoon(seen: number): Promise<boolean> {
+    await this.#changes?.after(seen, PIECE_WAIT_MS);
+    return this.#changes?.count !== seen;
   }
 
   /** Opens the file after the current one, if there is one by now. */
@@ -236,12 +248,14 @@ class Changes {
     this.#wake();
   }
 
-  /** Resolves when there were changes since `count` was `seen`. */
-  after(seen: number): Promise<void> {
-    return new Promise((resolve) => {
-      this.#wake = resolve;
-      if (this.count !== seen) resolve();
-    });
+  /** Resolves when there were changes since `count` was `seen`, or after `waitMs` if it is given. */
+  async after(seen: number, waitMs?: number): Promise<void> {
+    if (this.count !== seen) return;
+    const { promise, resolve } = Promise.withResolvers<void>();
+    this.#wake = resolve;
+    const timer = waitMs === undefined ? undefined : systemClock.after(waitMs, resolve);
+    await promise;
+    timer?.cancel();
   }
 
   close(): void {

@@ -1,5 +1,6 @@
 /** Log files in CRI's format. `log-reader.test.ts` has what the formats share. */
 
+import { appendFileSync } from 'node:fs';
 import { appendFile, open, rename, rm, utimes, writeFile } from 'node:fs/promises';
 import fc from 'fast-check';
 import t, { type Test } from 'tap';
@@ -7,6 +8,7 @@ import {
   type ReadLogOptions,
   readLog,
 } from '../../../../../agents/node/pods/runtime/logs/log-reader.ts';
+import { systemClock } from '../../../../../src/lib/clock.ts';
 import { scratch } from '../../../../support/data-dir.ts';
 
 const never = new AbortController().signal;
@@ -94,6 +96,21 @@ t.test('CRI logs: a follower gets what reaches a file after its rotation', async
   end.resolve();
   t.equal(await next(), 'late\n');
   t.equal((await chunks.next()).done, true);
+});
+
+t.test('CRI logs: a follower keeps a long line whole while it is being written', async (t) => {
+  const { path } = await logOf(t, entries('stdout F one', 'stdout P tw'));
+  const end = Promise.withResolvers<void>();
+  const chunks = (await readLog(path, { ended: end.promise }, never))[Symbol.asyncIterator]();
+  t.equal(`${(await chunks.next()).value}`, 'one\n');
+  // The follower waits on the system's clock. The rest of the line comes once it has begun to wait.
+  const { after } = systemClock;
+  t.capture(systemClock, 'after', (ms, callback) => {
+    appendFileSync(path, entries('stderr F other', 'stdout F o'));
+    return after.call(systemClock, 60_000 + ms, callback);
+  });
+  t.equal(`${(await chunks.next()).value}`, 'other\ntwo\n');
+  await chunks.return?.();
 });
 
 t.test('CRI logs: a follower gets the last file of a log that has no current one', async (t) => {
