@@ -57,6 +57,7 @@ for (const daemon of ['newest', 'oldest'] as const) {
     await storeConformance(t, node.store);
     await t.test('content: a lease keeps a blob that was there before', (t) => checkLease(t, node));
     await t.test('archives: all that Docker loads', (t) => checkArchives(t, node));
+    await t.test('names: a short one from ctr works', (t) => checkShortName(t, node));
     await t.test('pulls: progress, silence, and discarded layers', (t) => checkPulls(t, node));
     await t.test('sandbox: a stand-in runs, and is shown to nobody', (t) => checkStandIn(t, node));
   });
@@ -95,6 +96,29 @@ async function checkArchives(t: Test, { containerd, store, runtime }: Node): Pro
     tags: { length: 0 },
   });
   t.equal((await containerd.ctr(['leases', 'ls', '--quiet'])).trim(), '');
+}
+
+async function checkShortName(t: Test, { containerd, store, runtime }: Node): Promise<void> {
+  const { archive, ids } = await ociLayout([ARCHITECTURE], 'short:1');
+  const holders = async () =>
+    (await store.list(signal)).filter(({ tags }) => tags.includes('short:1')).map(({ id }) => id);
+  const importShort = async () => {
+    await containerd.ctr(['images', 'import', '-'], archive);
+    await until('CRI lists the image', 30_000, async () => (await holders()).length > 0);
+  };
+  await importShort();
+  t.match(await containerd.ctr(['images', 'ls', '--quiet']), /^short:1$/m);
+  t.equal((await runtime.image('short:1', signal))?.id, ids[0]);
+  t.equal((await store.find('docker.io/library/short:1', signal))?.id, ids[0]);
+  await store.rename('short:1', [], signal);
+  t.same(await holders(), [], 'the name can be removed');
+  t.notMatch(await containerd.ctr(['images', 'ls', '--quiet']), /short:1/);
+
+  await importShort();
+  await containerd.importBusybox('other:1');
+  const other = (await store.find('other:1', signal))?.id;
+  await store.rename('other:1', ['short:1'], signal);
+  t.same(await holders(), [other], 'the name can move to another image');
 }
 
 async function checkPulls(t: Test, { containerd, store, runtime }: Node): Promise<void> {
@@ -214,6 +238,7 @@ async function ociLayout(architectures: readonly string[], name: string) {
   );
   const index = put(`${OCI}.index.v1+json`, json({ manifests }));
   const annotations = { 'org.opencontainers.image.ref.name': name };
+  tar.entry({ name: 'oci-layout' }, json({ imageLayoutVersion: '1.0.0' }));
   tar.entry({ name: 'index.json' }, json({ manifests: [{ ...index, annotations }] }));
   tar.finalize();
   return { archive: await buffer(tar), ids: configs.map(({ digest }) => digest) };

@@ -56,6 +56,21 @@ export async function inspectImage(
   name: string,
   signal: AbortSignal,
 ): Promise<InspectedImage | undefined> {
+  const found = await imageStatus(cri, name, signal);
+  const short = shortName(fullName(name));
+  if (found !== undefined || short === fullName(name)) return found;
+  // `ctr images import` stores a name such as `app:1` as it is. CRI lists such a name, but a
+  // request for the status of that name finds nothing.
+  const listed = (await listImages(cri, signal)).find(({ tags }) => tags.includes(short));
+  return listed && imageStatus(cri, listed.id, signal);
+}
+
+/** As `inspectImage`, but only for an id, or for a name that containerd has stored in full. */
+export async function imageStatus(
+  cri: Cri,
+  name: string,
+  signal: AbortSignal,
+): Promise<InspectedImage | undefined> {
   // Given a short name such as `db`, containerd would also take an image whose id begins so.
   const request = { image: { image: fullName(name) }, verbose: true };
   const { image, info } = await call(`inspecting image ${name}`, signal, (options) =>
@@ -80,7 +95,7 @@ function imageOf({ id, repoTags, repoDigests, size, pinned }: Image): CriImage {
   return {
     id,
     configId: id,
-    tags: repoTags.map(shortName).sort(),
+    tags: [...new Set(repoTags.map(shortName))].sort(),
     digests: repoDigests.map(shortName),
     sizeBytes: Number(size),
     isPinned: pinned,

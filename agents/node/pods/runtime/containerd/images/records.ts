@@ -9,7 +9,7 @@ import { SkeinError } from '../../../../../../src/lib/errors.ts';
 import type { StoredImage } from '../../../images/store.ts';
 import { Code } from '../../../plugins/grpc-error.ts';
 import type { Image as ImageRecord } from '../generated/images.generated.ts';
-import { fullName, type InspectedImage, inspectImage } from './cri-view.ts';
+import { fullName, type InspectedImage, imageStatus, listImages, shortName } from './cri-view.ts';
 import { ignoring, type NativeApi, scopeOf } from './native-api.ts';
 
 /** The manifest or index that a record refers to. */
@@ -29,13 +29,21 @@ const PINNED = { 'io.cri-containerd.pinned': 'pinned' };
 const POLL = { initialMs: 2, maxMs: 250 };
 const CRI_LAG_MS_MAX = 60_000;
 
+/** A record has the full name, unless `ctr images import` has taken a short one from an archive. */
+const storedNames = (name: string) => new Set([fullName(name), shortName(fullName(name))]);
+
 export async function recordOf(
   api: NativeApi,
   name: string,
   signal: AbortSignal,
 ): Promise<ImageRecord | undefined> {
-  const request = { name: fullName(name) };
-  return (await api.images.get(request, scopeOf(signal)).catch(ignoring(Code.NotFound)))?.image;
+  for (const stored of storedNames(name)) {
+    const found = await api.images
+      .get({ name: stored }, scopeOf(signal))
+      .catch(ignoring(Code.NotFound));
+    if (found) return found.image;
+  }
+  return undefined;
 }
 
 /** The records of an image's id and of its names. Their targets may differ in compression. */
@@ -55,6 +63,34 @@ export async function nameImage(
   naming: Naming,
   signal: AbortSignal,
 ): Promise<void> {
+  await expandShortNames(api, naming.names, signal);
+  await writeRecords(api, naming, signal);
+}
+
+/**
+ * Replaces records that have one of the names in its short form by records with the full name.
+ * If a short record were only deleted, CRI would list its name until containerd restarts.
+ */
+async function expandShortNames(
+  api: NativeApi,
+  names: readonly string[],
+  signal: AbortSignal,
+): Promise<void> {
+  const shorts = names.map((name) => shortName(fullName(name)));
+  const wanted = new Set(shorts.filter((short) => short !== fullName(short)));
+  if (wanted.size === 0) return;
+  for (const image of await listImages(api.cri, signal)) {
+    for (const name of image.tags.filter((tag) => wanted.has(tag))) {
+      if ((await imageStatus(api.cri, name, signal))?.id !== image.id) {
+        const target = (await recordOf(api, image.id, signal))?.target;
+        if (target) await writeRecords(api, { id: image.id, target, names: [name] }, signal);
+      }
+      await api.images.delete({ name }, scopeOf(signal)).catch(ignoring(Code.NotFound));
+    }
+  }
+}
+
+async function writeRecords(api: NativeApi, naming: Naming, signal: AbortSignal): Promise<void> {
   const { id, target, names, isPinned = false } = naming;
   const labels = { ...MANAGED, ...(isPinned && PINNED) };
   const paths = ['target', ...Object.keys(labels).map((key) => `labels.${key}`)];
@@ -76,6 +112,7 @@ export async function nameImage(
 
 /** Takes a name from its image. Succeeds if no image has it. */
 export async function unname(api: NativeApi, name: string, signal: AbortSignal): Promise<void> {
+  await expandShortNames(api, [name], signal);
   await api.images.delete({ name: fullName(name) }, scopeOf(signal)).catch(ignoring(Code.NotFound));
   const isShown = async (image: InspectedImage | undefined) =>
     image === undefined || (await recordOf(api, name, signal)) !== undefined;
@@ -111,7 +148,7 @@ async function untilShown(
 ): Promise<void> {
   const { name, isShown } = change;
   const untilMs = clock.monotonicMs() + CRI_LAG_MS_MAX;
-  for (let polls = 0; !(await isShown(await inspectImage(cri, name, signal))); polls++) {
+  for (let polls = 0; !(await isShown(await imageStatus(cri, name, signal))); polls++) {
     if (clock.monotonicMs() > untilMs) {
       const text = `containerd has changed the image ${name}, but does not show that through CRI; journalctl -u containerd on the node says why`;
       throw new SkeinError('runtime-failed', text, { retryable: true });
