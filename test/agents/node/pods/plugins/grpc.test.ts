@@ -1,9 +1,11 @@
 /** The gRPC client, against a server that writes each frame as the test says. */
 
 import { execFile } from 'node:child_process';
+import { subscribe, unsubscribe } from 'node:diagnostics_channel';
 import { getEventListeners, once } from 'node:events';
 import { mkdtemp, rm } from 'node:fs/promises';
 import {
+  type ClientHttp2Stream,
   constants,
   createServer,
   type IncomingHttpHeaders,
@@ -162,6 +164,24 @@ t.test('grpc: after a GOAWAY the open call finishes, and the next connects anew'
     stream.session?.close();
     void send(stream, [EMPTY]);
   });
+  for (const _ of [1, 2]) await client.allocate({});
+  t.equal(sessions.size, 2);
+});
+
+t.test('grpc: a connection is replaced before its stream ids run out', async (t) => {
+  const sessions = new Set<unknown>();
+  const { client } = await serve(t, (stream) => {
+    sessions.add(stream.session);
+    void send(stream, [EMPTY]);
+  });
+  const clientSessions: unknown[] = [];
+  const note = (event: unknown) =>
+    clientSessions.push((event as { stream: ClientHttp2Stream }).stream.session);
+  subscribe('http2.client.stream.created', note);
+  t.teardown(() => void unsubscribe('http2.client.stream.created', note));
+  for (const _ of [1, 2]) await client.allocate({});
+  t.equal(sessions.size, 1);
+  (clientSessions[0] as { setNextStreamID(id: number): void }).setNextStreamID(2 ** 31 - 1);
   for (const _ of [1, 2]) await client.allocate({});
   t.equal(sessions.size, 2);
 });
