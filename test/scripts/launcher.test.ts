@@ -24,10 +24,11 @@ async function flagsOn(t: Test, totalKib?: number): Promise<string> {
 }
 
 const ordinary = (await launcherRuntime()).flags.join(' ');
+const small = `${ordinary.replace(/^--max-semi-space-size=\d+/, '--optimize-for-size')} 16384`;
 
 for (const [machine, totalKib, flags] of [
-  ['a board of 512 MB', 501_760, '--optimize-for-size 16384'],
-  ['a machine of 1 GiB', 1_048_576, '--optimize-for-size 16384'],
+  ['a board of 512 MB', 501_760, small],
+  ['a machine of 1 GiB', 1_048_576, small],
   ['a larger machine', 1_048_577, ordinary],
   ['a machine of unknown size', undefined, ordinary],
 ] as const) {

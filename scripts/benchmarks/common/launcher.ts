@@ -13,11 +13,14 @@ const LAUNCHER = new URL('../../skein', import.meta.url);
 /** As on a machine of more than 1 GiB. Throws if the launcher has changed so that its flags are not found. */
 export async function launcherRuntime(): Promise<Runtime> {
   const text = await readFile(LAUNCHER, 'utf8');
-  const flags = /^heap=(--.*)$/m.exec(text)?.[1];
-  if (flags === undefined) throw new Error('the flags of Node were not found in scripts/skein');
+  const flags = ['heap', 'code'].flatMap((name) => {
+    const value = new RegExp(`^${name}='?(--[^'\n]*)'?$`, 'm').exec(text)?.[1];
+    if (value !== undefined) return value.split(' ');
+    throw new Error(`the flags of Node in ${name}= were not found in scripts/skein`);
+  });
   const settings = text.matchAll(/^export (\w+)="\$\{\w+:-(\d+)\}"$/gm);
   return {
-    flags: flags.split(' '),
+    flags,
     env: Object.fromEntries([...settings].map(([, name = '', value = '']) => [name, value])),
   };
 }
