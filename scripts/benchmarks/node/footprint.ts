@@ -14,9 +14,14 @@ import { endAtDisposalOrSignal } from '../common/signals.ts';
 import { type Pss, pssAmong } from './shared-memory.ts';
 
 const HOST = 'node1';
-/** After the releases of Skein's start, and the collection that Go forces every two minutes. */
-const IDLE_MS = 150_000;
-const QUICK_IDLE_MS = 15_000;
+/** By then Skein has released the garbage of its start. */
+const EARLY_MS = 150_000;
+/**
+ * By then Skein has released the garbage of its first snapshot, and containerd the garbage of its
+ * start, for which Go needs two of the collections that it forces every two minutes.
+ */
+const SETTLED_MS = 20 * 60_000;
+const QUICK_MS = 15_000;
 /** They keep the host's namespaces, and enter them. A real machine has none of them. */
 const LAB_PROGRAMS = ['unshare', 'nsenter', 'sleep'];
 
@@ -31,9 +36,13 @@ export async function benchFootprint(quick: boolean): Promise<Row[]> {
     return startBenchLab(name, 1, { program, runtime });
   };
   const [docker, containerd] = [await start('docker'), await start('containerd')];
-  await pause(quick ? QUICK_IDLE_MS : IDLE_MS);
-  const [onDocker, onContainerd] = [await sizesOf(docker), await sizesOf(containerd)];
-  const [ours, peer] = [[...onContainerd.values()].flat(), [...onDocker.values()].flat()];
+  const measureAfter = async (waitMs: number) => {
+    await pause(quick ? QUICK_MS : waitMs);
+    return { onDocker: await sizesOf(docker), onContainerd: await sizesOf(containerd) };
+  };
+  const early = await measureAfter(EARLY_MS);
+  const { onDocker, onContainerd } = await measureAfter(SETTLED_MS - EARLY_MS);
+  const [ours, peer] = [allOf(onContainerd), allOf(onDocker)];
   const anonymous = (sizes: readonly Pss[]) => `${sumOf(sizes, 'anonymousMib').toFixed(1)} MiB`;
   const row = (what: string, sizes: readonly Pss[], goal = 'none'): Row => ({
     what,
@@ -50,6 +59,10 @@ export async function benchFootprint(quick: boolean): Promise<Row[]> {
       measured: anonymous(ours),
       peer: `with Docker: ${anonymous(peer)}`,
       goal: '95 MiB',
+    },
+    {
+      ...row('with containerd: PSS soon after the start', allOf(early.onContainerd)),
+      peer: `with Docker: ${describe(allOf(early.onDocker))}`,
     },
     ...[...onContainerd].map(([name, sizes]) => row(`with containerd: PSS of ${name}`, sizes)),
     row('PSS of an idle node with Docker and all programs', peer),
@@ -77,6 +90,8 @@ async function programsOf(lab: BenchLab): Promise<Map<number, string>> {
   }
   return programs;
 }
+
+const allOf = (programs: Map<string, Pss[]>): Pss[] => [...programs.values()].flat();
 
 function sumOf(sizes: readonly Pss[], key: keyof Pss): number {
   return sizes.reduce((mib, size) => mib + size[key], 0);
