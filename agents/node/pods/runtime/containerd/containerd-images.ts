@@ -14,7 +14,8 @@ import type {
 } from '../../images/store.ts';
 import type { RuntimeOptions } from '../options.ts';
 import { Cri, call } from './cri.ts';
-import { findImage, type InspectedImage, isStandIn, listImages } from './images/cri-view.ts';
+import { type InspectedImage, isStandIn, listImages } from './images/cri-view.ts';
+import { findImage } from './images/inspect-image.ts';
 import type { NativeApi } from './images/native-api.ts';
 
 /** The images that containerd has for CRI. */
@@ -36,7 +37,7 @@ class ContainerdImages implements ImageStore {
   }
 
   async find(name: string, signal: AbortSignal): Promise<ImageContent | undefined> {
-    const image = await findImage(this.#cri, name, signal);
+    const image = await this.#find(name, signal);
     if (image === undefined) return undefined;
     const { contentOf } = await import('./images/image-content.ts');
     return this.#native(`inspecting image ${name}`, signal, (api) => contentOf(api, image, signal));
@@ -104,14 +105,20 @@ class ContainerdImages implements ImageStore {
   /** A container that is created meanwhile keeps its files: its snapshot holds those below it. */
   async remove(id: string, signal: AbortSignal): Promise<'removed' | 'in-use'> {
     if ((await this.inUse(signal)).has(id)) return 'in-use';
+    // CRI removes only the records with full names, so the lookup first expands the short ones.
+    await this.#find(id, signal);
     await call(`removing image ${id}`, signal, (options) =>
       this.#cri.images.removeImage({ image: { image: id } }, options),
     );
     return 'removed';
   }
 
+  #find(name: string, signal: AbortSignal): Promise<InspectedImage | undefined> {
+    return findImage({ cri: this.#cri, clock: this.#clock }, name, signal);
+  }
+
   async #require(name: string, signal: AbortSignal): Promise<InspectedImage> {
-    const image = await findImage(this.#cri, name, signal);
+    const image = await this.#find(name, signal);
     if (image === undefined) throw new SkeinError('runtime-failed', `no such image: ${name}`);
     return image;
   }

@@ -14,13 +14,8 @@ import { PULL_STALL_MS, REGISTRY_ANSWER_MS, type RuntimeOptions } from '../optio
 import { type Cri, call } from './cri.ts';
 import { readDaemon } from './daemon.ts';
 import { dumpSandboxImage, missingImageIn } from './images/configured-sandbox.ts';
-import {
-  findImage,
-  inspectImage,
-  isStandIn,
-  listImages,
-  STAND_IN_NAME,
-} from './images/cri-view.ts';
+import { isStandIn, listImages, STAND_IN_NAME } from './images/cri-view.ts';
+import { findImage, inspectImage } from './images/inspect-image.ts';
 import type { NativeApi } from './images/native-api.ts';
 import type { RunnableImages } from './images/runnable-image.ts';
 
@@ -41,7 +36,7 @@ export class CriImages {
   /** Makes Skein's image `own`, and a stand-in for containerd's sandbox image, if they are absent. */
   ensureSandboxImage(own: string, signal: AbortSignal): Promise<void> {
     return call('making the sandbox image', signal, async () => {
-      if (!(await inspectImage(this.#cri, own, signal))) {
+      if (!(await inspectImage(this.#deps, own, signal))) {
         const { makeBusyboxImage } = await import('./images/pause-images.ts');
         await makeBusyboxImage(await this.#native(), own, signal);
       }
@@ -70,7 +65,7 @@ export class CriImages {
   }
 
   async removeSandboxStandIn(signal: AbortSignal): Promise<void> {
-    const image = await inspectImage(this.#cri, STAND_IN_NAME, signal);
+    const image = await inspectImage(this.#deps, STAND_IN_NAME, signal);
     if (image === undefined) return;
     await call('removing the sandbox image', signal, (options) =>
       this.#cri.images.removeImage({ image: { image: image.id } }, options),
@@ -78,7 +73,7 @@ export class CriImages {
   }
 
   async image(name: string, signal: AbortSignal): Promise<ImageInfo | undefined> {
-    const image = await findImage(this.#cri, name, signal);
+    const image = await findImage(this.#deps, name, signal);
     if (image === undefined) return undefined;
     const { id, sizeBytes, tags, digests, spec } = image;
     return {
@@ -120,11 +115,15 @@ export class CriImages {
   }
 
   async #provide(name: string, signal: AbortSignal): Promise<void> {
-    const image = await inspectImage(this.#cri, name, signal);
+    const image = await inspectImage(this.#deps, name, signal);
     if (image?.isPinned) return;
     const { makeStandIn, pinImage } = await import('./images/pause-images.ts');
     const api = await this.#native();
     await (image ? pinImage(api, { id: image.id, name }, signal) : makeStandIn(api, name, signal));
+  }
+
+  get #deps() {
+    return { cri: this.#cri, clock: this.#clock };
   }
 
   async #native(): Promise<NativeApi> {

@@ -99,26 +99,40 @@ async function checkArchives(t: Test, { containerd, store, runtime }: Node): Pro
 }
 
 async function checkShortName(t: Test, { containerd, store, runtime }: Node): Promise<void> {
-  const { archive, ids } = await ociLayout([ARCHITECTURE], 'short:1');
   const holders = async () =>
     (await store.list(signal)).filter(({ tags }) => tags.includes('short:1')).map(({ id }) => id);
-  const importShort = async () => {
+  const records = () => containerd.ctr(['images', 'ls', '--quiet']);
+  const idOfName = async () => (await runtime.image('short:1', signal))?.id;
+  let builds = 0;
+  /** Imports a new image under the short name, and returns its id. */
+  const importShort = async (): Promise<string> => {
+    const { archive, ids } = await ociLayout([ARCHITECTURE], 'short:1', `build-${++builds}`);
     await containerd.ctr(['images', 'import', '-'], archive);
-    await until('CRI lists the image', 30_000, async () => (await holders()).length > 0);
+    const [id = ''] = ids;
+    await until('CRI lists the image', 30_000, async () => (await holders()).includes(id));
+    return id;
   };
-  await importShort();
-  t.match(await containerd.ctr(['images', 'ls', '--quiet']), /^short:1$/m);
-  t.equal((await runtime.image('short:1', signal))?.id, ids[0]);
-  t.equal((await store.find('docker.io/library/short:1', signal))?.id, ids[0]);
-  await store.rename('short:1', [], signal);
-  t.same(await holders(), [], 'the name can be removed');
-  t.notMatch(await containerd.ctr(['images', 'ls', '--quiet']), /short:1/);
+  const first = await importShort();
+  t.match(await records(), /^short:1$/m);
+  t.equal(await idOfName(), first);
+  t.match(await records(), /^docker.io\/library\/short:1$/m, 'CRI can run only a full name');
+
+  const [second, third] = [await importShort(), await importShort()];
+  t.equal(new Set([first, second, third]).size, 3);
+  t.equal(await store.remove(second, signal), 'removed');
+  t.equal(await idOfName(), third, 'the latest import has the name');
+  t.same(await holders(), [third]);
 
   await importShort();
   await containerd.importBusybox('other:1');
   const other = (await store.find('other:1', signal))?.id;
   await store.rename('other:1', ['short:1'], signal);
-  t.same(await holders(), [other], 'the name can move to another image');
+  t.equal(await idOfName(), other, 'the name can move to another image');
+  t.same(await holders(), [other]);
+
+  await store.remove(await importShort(), signal);
+  t.same(await holders(), []);
+  t.notMatch(await records(), /short:1/);
 }
 
 async function checkPulls(t: Test, { containerd, store, runtime }: Node): Promise<void> {
@@ -221,13 +235,13 @@ async function checkStandIn(t: Test, { containerd, store, runtime }: Node): Prom
 }
 
 /** An OCI layout with one index, and the ids of that index's images. */
-async function ociLayout(architectures: readonly string[], name: string) {
+async function ociLayout(architectures: readonly string[], name: string, text = 'oci') {
   const tar = pack();
   const put = (mediaType: string, bytes: Buffer) => {
     tar.entry({ name: `blobs/sha256/${hash('sha256', bytes)}` }, bytes);
     return { mediaType, digest: digestOf(bytes), size: bytes.length };
   };
-  const layer = await tarOf('oci');
+  const layer = await tarOf(text);
   const layers = [put(`${OCI}.layer.v1.tar+gzip`, gzipSync(layer))];
   const rootfs = { type: 'layers', diff_ids: [digestOf(layer)] };
   const configs = architectures.map((architecture) =>

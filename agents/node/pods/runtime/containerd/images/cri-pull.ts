@@ -10,11 +10,11 @@ import {
   parseImageName,
 } from '../../../../../../src/resources/core/pod/image-name.ts';
 import type { PullOutcome, PullProgress, RegistryAuth } from '../../../ports.ts';
-import { fullName, inspectImage } from './cri-view.ts';
+import { fullName, imageStatus } from './cri-view.ts';
 import { explainPull, explainSilence } from './explain-pull.ts';
 import type { Lease, NativeApi } from './native-api.ts';
 import { type PullLimits, type PullState, PullWatch } from './pull-watch.ts';
-import { nameImage, recordOf, unname } from './records.ts';
+import { expandShortName, nameImage, recordOf, unname } from './records.ts';
 
 export type Pull = PullLimits & {
   readonly name: string;
@@ -36,6 +36,8 @@ export async function pullImage(
   signal: AbortSignal,
 ): Promise<PullOutcome> {
   const { name, auth } = pull;
+  // A short record would otherwise take the name back from the pulled image.
+  await expandShortName(api, name, signal);
   const before = await recordOf(api, name, signal);
   const watch = new PullWatch(pull, api.clock.monotonicMs());
   const end = await api.withLease(signal, (lease) => watchedPull(api, { ...pull, watch }, lease));
@@ -44,7 +46,7 @@ export async function pullImage(
   // showing the earlier image, but only until containerd restarts.
   const after = await recordOf(api, name, signal);
   if (after?.target && !IMAGE_TYPE.test(after.target.mediaType)) {
-    const id = (await inspectImage(api.cri, name, signal))?.id;
+    const id = (await imageStatus(api.cri, name, signal))?.id;
     if (before?.target && id)
       await nameImage(api, { id, target: before.target, names: [name] }, signal);
     else await unname(api, name, signal);

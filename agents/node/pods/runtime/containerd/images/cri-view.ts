@@ -50,22 +50,7 @@ export async function listImages(cri: Cri, signal: AbortSignal): Promise<readonl
   return images.map(imageOf);
 }
 
-/** The image with this name or id, also if it is the stand-in. */
-export async function inspectImage(
-  cri: Cri,
-  name: string,
-  signal: AbortSignal,
-): Promise<InspectedImage | undefined> {
-  const found = await imageStatus(cri, name, signal);
-  const short = shortName(fullName(name));
-  if (found !== undefined || short === fullName(name)) return found;
-  // `ctr images import` stores a name such as `app:1` as it is. CRI lists such a name, but a
-  // request for the status of that name finds nothing.
-  const listed = (await listImages(cri, signal)).find(({ tags }) => tags.includes(short));
-  return listed && imageStatus(cri, listed.id, signal);
-}
-
-/** As `inspectImage`, but only for an id, or for a name that containerd has stored in full. */
+/** What CRI shows under this name or id. It misses a short name, unlike `inspectImage`. */
 export async function imageStatus(
   cri: Cri,
   name: string,
@@ -81,21 +66,11 @@ export async function imageStatus(
   return { ...imageOf(image), spec: verbose?.imageSpec ?? {} };
 }
 
-/** As `inspectImage`, but pods and peers never get the stand-in in place of the real image. */
-export async function findImage(
-  cri: Cri,
-  name: string,
-  signal: AbortSignal,
-): Promise<InspectedImage | undefined> {
-  const image = await inspectImage(cri, name, signal);
-  return image && !isStandIn(image) ? image : undefined;
-}
-
 function imageOf({ id, repoTags, repoDigests, size, pinned }: Image): CriImage {
   return {
     id,
     configId: id,
-    tags: [...new Set(repoTags.map(shortName))].sort(),
+    tags: repoTags.map(shortName).sort(),
     digests: repoDigests.map(shortName),
     sizeBytes: Number(size),
     isPinned: pinned,

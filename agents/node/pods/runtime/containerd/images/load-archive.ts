@@ -14,7 +14,8 @@ import {
 import { CONFIG_BYTES_MAX } from '../../../images/archive.ts';
 import { type Listed, listedImages } from '../../../images/archive-lists.ts';
 import { type Built, isNative } from '../../../images/platforms.ts';
-import { fullName, inspectImage, shortName } from './cri-view.ts';
+import { fullName, shortName } from './cri-view.ts';
+import { inspectImage } from './inspect-image.ts';
 import type { Lease, NativeApi } from './native-api.ts';
 import { type ArchiveFile, readArchive } from './read-archive.ts';
 import { type Naming, nameImage, type Target } from './records.ts';
@@ -89,7 +90,7 @@ function choose(images: readonly Found[]): Chosen[] {
 /** No pod would start any more if containerd's sandbox image were one of another architecture. */
 async function allowedNames(api: NativeApi, image: Chosen, signal: AbortSignal): Promise<string[]> {
   if (isNative(image)) return image.names;
-  const holders = await Promise.all(image.names.map((name) => inspectImage(api.cri, name, signal)));
+  const holders = await Promise.all(image.names.map((name) => inspectImage(api, name, signal)));
   return image.names.filter((_, at) => !holders[at]?.isPinned);
 }
 

@@ -6,11 +6,13 @@
 import { sleep } from '../../../../../../src/lib/async.ts';
 import { backoffMs } from '../../../../../../src/lib/backoff.ts';
 import { SkeinError } from '../../../../../../src/lib/errors.ts';
+import { KeyedMutex } from '../../../../../../src/lib/keyed-mutex.ts';
 import type { StoredImage } from '../../../images/store.ts';
 import { Code } from '../../../plugins/grpc-error.ts';
 import type { Image as ImageRecord } from '../generated/images.generated.ts';
-import { fullName, type InspectedImage, imageStatus, listImages, shortName } from './cri-view.ts';
+import { fullName, type InspectedImage, imageStatus, listImages } from './cri-view.ts';
 import { ignoring, type NativeApi, scopeOf } from './native-api.ts';
+import { shortRecordOf } from './short-record.ts';
 
 /** The manifest or index that a record refers to. */
 export type Target = { readonly mediaType: string; readonly digest: string; readonly size: bigint };
@@ -29,21 +31,16 @@ const PINNED = { 'io.cri-containerd.pinned': 'pinned' };
 const POLL = { initialMs: 2, maxMs: 250 };
 const CRI_LAG_MS_MAX = 60_000;
 
-/** A record has the full name, unless `ctr images import` has taken a short one from an archive. */
-const storedNames = (name: string) => new Set([fullName(name), shortName(fullName(name))]);
+/** By name. While a short name is being expanded, its full name may belong to an outdated image. */
+const expansions = new KeyedMutex();
 
 export async function recordOf(
   api: NativeApi,
   name: string,
   signal: AbortSignal,
 ): Promise<ImageRecord | undefined> {
-  for (const stored of storedNames(name)) {
-    const found = await api.images
-      .get({ name: stored }, scopeOf(signal))
-      .catch(ignoring(Code.NotFound));
-    if (found) return found.image;
-  }
-  return undefined;
+  const request = { name: fullName(name) };
+  return (await api.images.get(request, scopeOf(signal)).catch(ignoring(Code.NotFound)))?.image;
 }
 
 /** The records of an image's id and of its names. Their targets may differ in compression. */
@@ -63,30 +60,42 @@ export async function nameImage(
   naming: Naming,
   signal: AbortSignal,
 ): Promise<void> {
-  await expandShortNames(api, naming.names, signal);
+  for (const name of naming.names) await expandShortName(api, name, signal);
   await writeRecords(api, naming, signal);
 }
 
 /**
- * Replaces records that have one of the names in its short form by records with the full name.
- * If a short record were only deleted, CRI would list its name until containerd restarts.
+ * If containerd has a record with the short form of `name`, replaces it by one with the full name.
+ * The short record is deleted last, so the next call completes an interrupted one.
+ *
+ * CRI lists a short record under the full name, and keeps that name on an image even after the
+ * record has moved or gone. It takes the name from an image only when a full record leaves that
+ * image. So the full record first visits each outdated image that has the name.
  */
-async function expandShortNames(
+export async function expandShortName(
   api: NativeApi,
-  names: readonly string[],
+  name: string,
   signal: AbortSignal,
 ): Promise<void> {
-  const shorts = names.map((name) => shortName(fullName(name)));
-  const wanted = new Set(shorts.filter((short) => short !== fullName(short)));
-  if (wanted.size === 0) return;
-  for (const image of await listImages(api.cri, signal)) {
-    for (const name of image.tags.filter((tag) => wanted.has(tag))) {
-      if ((await imageStatus(api.cri, name, signal))?.id !== image.id) {
-        const target = (await recordOf(api, image.id, signal))?.target;
-        if (target) await writeRecords(api, { id: image.id, target, names: [name] }, signal);
-      }
-      await api.images.delete({ name }, scopeOf(signal)).catch(ignoring(Code.NotFound));
+  const release = await expansions.take(fullName(name), signal);
+  try {
+    const short = await shortRecordOf(api.cri, name, signal);
+    if (!short?.target) return;
+    const { target } = short;
+    const id = (await (await api.contentFiles(signal)).manifestOf(target.digest))?.config?.digest;
+    const listed = await listImages(api.cri, signal);
+    const holders = listed.filter(({ tags }) => tags.includes(short.name));
+    // CRI has not learned of the record yet, or the record is no image for this machine.
+    if (id === undefined || !holders.some((holder) => holder.id === id)) return;
+    for (const outdated of holders.filter((holder) => holder.id !== id)) {
+      const own = (await recordOf(api, outdated.id, signal))?.target;
+      if (own) await writeRecords(api, { id: outdated.id, target: own, names: [name] }, signal);
     }
+    // containerd 1.7 writes no record of the id when an import replaces a name.
+    await writeRecords(api, { id, target, names: [id, name] }, signal);
+    await api.images.delete({ name: short.name }, scopeOf(signal)).catch(ignoring(Code.NotFound));
+  } finally {
+    release();
   }
 }
 
@@ -112,7 +121,6 @@ async function writeRecords(api: NativeApi, naming: Naming, signal: AbortSignal)
 
 /** Takes a name from its image. Succeeds if no image has it. */
 export async function unname(api: NativeApi, name: string, signal: AbortSignal): Promise<void> {
-  await expandShortNames(api, [name], signal);
   await api.images.delete({ name: fullName(name) }, scopeOf(signal)).catch(ignoring(Code.NotFound));
   const isShown = async (image: InspectedImage | undefined) =>
     image === undefined || (await recordOf(api, name, signal)) !== undefined;

@@ -7,7 +7,8 @@
 import { readFile, stat } from 'node:fs/promises';
 import { SkeinError } from '../../../../../../src/lib/errors.ts';
 import { MANIFEST_BYTES_MAX } from '../../content-files.ts';
-import { fullName, inspectImage } from './cri-view.ts';
+import { fullName } from './cri-view.ts';
+import { inspectImage } from './inspect-image.ts';
 import type { NativeApi } from './native-api.ts';
 import { nameImage, recordsOf, type Target, unname } from './records.ts';
 
@@ -31,7 +32,7 @@ export class RunnableImages {
    */
   async idOf(name: string, signal: AbortSignal): Promise<string> {
     const api = this.#api;
-    const image = await inspectImage(api.cri, name, signal);
+    const image = await inspectImage(api, name, signal);
     if (image === undefined) throw new SkeinError('runtime-failed', `no such image: ${name}`);
     const { id } = image;
     const checkpoints: string[] = [];
