@@ -8,7 +8,7 @@ import t from 'tap';
 import { BUILT_IN_FILE } from '../../../agents/node/network/cni.ts';
 import { loadConfig } from '../../../src/cli/settings-flags.ts';
 import { dataPaths } from '../../../src/data-directory/data-dir.ts';
-import { resetNode } from '../../../src/host/reset.ts';
+import { type ResetOptions, resetNode } from '../../../src/host/reset.ts';
 import { recordRuntime } from '../../../src/host/runtime-choice.ts';
 import { silentLogger as log } from '../../../src/lib/logger.ts';
 import { settleRuntime } from '../../../src/node/runtime-change/settle-runtime.ts';
@@ -45,7 +45,8 @@ async function setUp({ hasPods = true } = {}) {
     cniFile,
     recorded: async () => (await readFile(paths.runtime, 'utf8')).trim(),
     settle: () => settleRuntime(context as unknown as Parameters<typeof settleRuntime>[0]),
-    reset: async (strict = true) => (await resetNode(config, log, { strict })).join('\n'),
+    reset: async (options: ResetOptions = { strict: true }) =>
+      (await resetNode(config, log, options)).join('\n'),
   };
 }
 
@@ -85,10 +86,13 @@ await t.test('reset: the CNI file stays while containerd may have sandboxes', as
 await t.test('reset: the data stays while pods outlive a stopped containerd', async (t) => {
   const { paths, socketPath, reset } = await setUp();
   const endShim = startShim(socketPath);
-  await t.rejects(reset(false), /pods still run in containerd .* is kept: start or restart/);
+  await t.rejects(
+    reset({ sparesPods: true }),
+    /pods still run in containerd .* is kept: start or restart/,
+  );
   t.ok(existsSync(paths.pods));
   await endShim();
-  await reset(false);
+  await reset({ sparesPods: true });
   t.notOk(existsSync(paths.root));
 });
 
