@@ -440,13 +440,17 @@ export interface ControlGroups {
   /** Sets oom_score_adj of a running container's processes. Never rejects. */
   setOomScore(podUid: string, containerId: string, score: number): Promise<void>;
   /**
-   * Kills what still runs in the cgroup of an ended container, or else of the whole pod. If a
-   * container's shim is killed, containerd may report an exit although the processes go on.
+   * Kills what still runs in the cgroup of an ended container. Without `containerId`, kills every
+   * process in the pod's cgroup. If a container's shim is killed, containerd may report an exit
+   * although the processes go on.
    */
   killLeftovers(podUid: string, containerId?: string): Promise<void>;
   /** Retries limits that could not be set, and restores what systemd has reset. Never rejects. */
   repair(): Promise<void>;
-  /** Kills what is left in the pod cgroup, and removes it. Succeeds if it is absent. */
+  /**
+   * Kills what is left in the pod cgroup, and removes the cgroup. Succeeds if the cgroup is absent,
+   * and rejects while it still has processes.
+   */
   remove(podUid: string): Promise<void>;
 }
 

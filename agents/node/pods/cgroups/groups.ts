@@ -1,6 +1,7 @@
 /** Creates, updates and removes the cgroups of one node's pods. */
 
 import { messageOf, SkeinError } from '../../../../src/lib/errors.ts';
+import { invariant } from '../../../../src/lib/invariant.ts';
 import { KeyedMutex } from '../../../../src/lib/keyed-mutex.ts';
 import { runCommand } from '../../../../src/lib/linux/command.ts';
 import { type Logger, silentLogger } from '../../../../src/lib/logger.ts';
@@ -180,13 +181,17 @@ class PodGroups implements ControlGroups {
   }
 
   async killLeftovers(uid: string, containerId?: string): Promise<void> {
+    invariant(containerId !== '', 'an empty id would name the cgroup of the whole pod');
     const { runtime, log } = this.#components;
-    const { driver } = await this.#prepared();
-    const below = containerId ? `/${containerGroup(containerId, driver, runtime)}` : '';
-    for (const group of this.#possibleGroups(uid)) {
-      const processes = await this.#hierarchies.killAll(groupPath(group, driver) + below);
-      if (processes === 0) continue;
-      log.warn({ uid, containerId, processes }, 'killed processes that the runtime has lost');
+    // Try the paths of both drivers. Asking the runtime for its driver may fail, and a failure here
+    // would keep the agent from recording an exit, or from adopting the pod.
+    for (const driver of ['cgroupfs', 'systemd'] as const) {
+      const below = containerId ? `/${containerGroup(containerId, driver, runtime)}` : '';
+      for (const group of this.#possibleGroups(uid)) {
+        const processes = await this.#hierarchies.killAll(groupPath(group, driver) + below);
+        if (processes === 0) continue;
+        log.warn({ uid, containerId, processes }, 'killed processes that the runtime has lost');
+      }
     }
   }
 
@@ -267,7 +272,7 @@ class PodGroups implements ControlGroups {
     }
   }
 
-  /** The pod's cgroup. After a restart its QoS class is unknown at first, so there are three. */
+  /** The pod's cgroup, or one candidate for each QoS class if a restart has made the class unknown. */
   #possibleGroups(uid: string): Group[] {
     const held = this.#pods.get(uid);
     const classes: QosClass[] = held ? [held.qos] : ['Guaranteed', 'Burstable', 'BestEffort'];

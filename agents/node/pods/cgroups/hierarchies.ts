@@ -125,24 +125,14 @@ export class Hierarchies {
    */
   async killAll(path: string): Promise<number> {
     const killed = new Set<number>();
-    for (let waits = 0; waits < BUSY_TRIES; ) {
+    for (let round = 0; round < BUSY_TRIES; round++) {
       // A process of another PID namespace is listed as 0, which kill(2) takes for our own group.
       const pids = (await this.#processes(path)).map(Number).filter((pid) => pid > 1);
       if (pids.length === 0) break;
-      const fresh = pids.filter((pid) => !killed.has(pid));
-      for (const pid of fresh) {
-        killed.add(pid);
-        try {
-          process.kill(pid, 'SIGKILL');
-        } catch {
-          // The process has exited.
-        }
-      }
+      for (const pid of pids) if (!killed.has(pid) && maybeKill(pid)) killed.add(pid);
       // Version 2 has a file that kills all at once, also a process that is just being forked.
       const killFile = join(await this.#directory('memory', path), 'cgroup.kill');
       await writeFile(killFile, '1', { flag: 'r+' }).catch(() => {});
-      if (fresh.length > 0) continue;
-      waits++;
       await new Promise((resolve) => setTimeout(resolve, BUSY_WAIT_MS));
     }
     return killed.size;
@@ -203,6 +193,15 @@ export class Hierarchies {
   async #directory(controller: GroupFile['controller'], path: string): Promise<string> {
     const tree = (await this.version()) === 2 ? '' : controller;
     return join(this.#base, tree, path);
+  }
+}
+
+/** False if the process has exited already, or may not be signalled. */
+function maybeKill(pid: number): boolean {
+  try {
+    return process.kill(pid, 'SIGKILL');
+  } catch {
+    return false;
   }
 }
 

@@ -401,7 +401,14 @@ async function startFailed(
     reason: 'Failed',
     message: `Error: failed to start container "${spec.name}": ${failure}`,
   });
-  const info = await withTimeout('inspect', call, (inner) => services.runtime.inspect(id, inner));
+  const inspect = () =>
+    withTimeout('inspect', call, (inner) => services.runtime.inspect(id, inner));
+  let info = await inspect();
+  if (info?.state === 'running') {
+    // The call has failed, but the container runs. Without a kill it would have the exit code 0.
+    await withTimeout('kill', call, (inner) => services.runtime.kill(id, inner));
+    info = await inspect();
+  }
   if (info === undefined) {
     return { kind: 'waits', reason: 'RunContainerError', message: failure };
   }

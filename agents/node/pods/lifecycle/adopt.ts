@@ -130,11 +130,16 @@ async function inspectAll(
     }
     runs.set(owner.container, [...(runs.get(owner.container) ?? []), info]);
   }
-  const byAge = (a: ContainerInspection, b: ContainerInspection) => a.createdAtMs - b.createdAtMs;
-  // Ended sandboxes may stay listed, and a clock that was behind at boot makes them look newer.
-  const attemptOf = ({ labels }: ContainerInspection) => ownedBy(labels)?.restartCount ?? 0;
-  const runsNow = ({ state }: ContainerInspection) => Number(state === 'running');
-  sandboxes.sort((a, b) => runsNow(a) - runsNow(b) || attemptOf(a) - attemptOf(b) || byAge(a, b));
-  for (const list of runs.values()) list.sort(byAge);
+  for (const list of [sandboxes, ...runs.values()]) list.sort(oldestFirst);
   return { sandboxes, runs };
+}
+
+/**
+ * Orders a pod's sandboxes, or the runs of one container. The time of creation counts last, because
+ * a clock that was behind at boot makes an ended run look newer than the one that runs.
+ */
+function oldestFirst(a: ContainerInspection, b: ContainerInspection): number {
+  const runsNow = ({ state }: ContainerInspection) => Number(state === 'running');
+  const attemptOf = ({ labels }: ContainerInspection) => ownedBy(labels)?.restartCount ?? 0;
+  return runsNow(a) - runsNow(b) || attemptOf(a) - attemptOf(b) || a.createdAtMs - b.createdAtMs;
 }

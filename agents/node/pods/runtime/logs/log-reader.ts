@@ -27,7 +27,7 @@ export type ReadLogOptions = {
 type Cursor = { readonly file: LogFile; offset: number; rest: Buffer };
 
 const BLOCK_BYTES = 64 * 1024;
-/** How long a follower waits for the rest of a line before it shows the pieces that it has. */
+/** A follower shows the pieces of an unfinished line once the log has not changed for this long. */
 const PIECE_WAIT_MS = 250;
 const NEWLINE = 0x0a;
 /** Longer entries are corrupt, and dropped. */
@@ -149,7 +149,7 @@ class Reader {
   }
 
   /**
-   * The rest of a long line usually follows at once. If its pieces were passed on before, a line of
+   * The rest of a long line usually follows at once. If the pieces were sent before the line ends, a line of
    * the other stream could get between them.
    */
   async #changesSoon(seen: number): Promise<boolean> {

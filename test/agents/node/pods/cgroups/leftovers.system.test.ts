@@ -5,10 +5,17 @@ import { existsSync } from 'node:fs';
 import { mkdir, writeFile } from 'node:fs/promises';
 import t from 'tap';
 import type { Pod } from '../../../../../agents/common/kinds.ts';
+import {
+  type ControlGroupsComponents,
+  type ControlGroupsOptions,
+  createControlGroups,
+} from '../../../../../agents/node/pods/cgroups/groups.ts';
 import { Hierarchies } from '../../../../../agents/node/pods/cgroups/hierarchies.ts';
+import { groupPath, podGroup, rootGroup } from '../../../../../agents/node/pods/cgroups/tree.ts';
 import { LABEL } from '../../../../../agents/node/pods/common/labels.ts';
 import { systemMounter } from '../../../../../agents/node/pods/volumes/mounter.ts';
 import { readProcessStat } from '../../../../../src/lib/linux/process-stat.ts';
+import { silentLogger } from '../../../../../src/lib/logger.ts';
 import { until } from '../../../../support/dockerd.ts';
 import { startRuntime } from '../../../../support/runtime.ts';
 import { enterOwnNetwork } from '../../../../support/unshared.ts';
@@ -80,6 +87,27 @@ t.test('leftovers: a pod that ends with its shim is reported only when it is ove
     pod?.status?.containerStatuses?.[0]?.state?.terminated !== undefined;
   await node.podUntil('job', 'has ended', hasEnded, 60_000);
   t.equal(await isRunning(pid), false);
+});
+
+t.test('leftovers: those of one container end with it, under either driver', async (t) => {
+  const groups = createControlGroups(
+    { runtime: 'containerd', log: silentLogger } as ControlGroupsComponents,
+    { root: ROOT } as ControlGroupsOptions,
+  );
+  const slice = groupPath(podGroup(rootGroup(ROOT), 'Burstable', 'a-b'), 'systemd');
+  t.teardown(async () => {
+    const [top = ''] = slice.split('/');
+    await new Hierarchies().killAll(top);
+    await new Hierarchies().remove(top);
+  });
+  for (const groupOf of [
+    (id: string) => `${TREE}${ROOT}/kubepods/burstable/poda-b/${id}`,
+    (id: string) => `${TREE}/${slice}/cri-containerd-${id}.scope`,
+  ]) {
+    const pids = [await strayIn(groupOf('ended')), await strayIn(groupOf('sibling'))];
+    await groups.killLeftovers('a-b', 'ended');
+    t.same(await Promise.all(pids.map(isRunning)), [false, true]);
+  }
 });
 
 t.test('leftovers: they end before a new sandbox, and with their pod', async (t) => {
