@@ -133,7 +133,7 @@ export function addRunCommands(program: Command, features: readonly Feature[]): 
     const { resetNode } = await import('../host/reset.ts');
     const { config } = await loadConfig(flags);
     const { createLogger } = await import('../lib/logger.ts');
-    await resetNode(config, createLogger(config.logLevel), { keepPods, sparesPods: true });
+    await resetNode(config, createLogger(config.logLevel), { keepPods, refusesStrayPods: true });
     const gone = keepPods
       ? 'the node is gone, and its containers go on'
       : `${config.dataDir} is gone, with any volumes and copies in it`;

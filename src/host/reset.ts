@@ -2,7 +2,6 @@
 
 import { existsSync } from 'node:fs';
 import { readdir, rm } from 'node:fs/promises';
-import { pingRuntime } from '../../agents/node/pods/runtime/trial.ts';
 import {
   dataPaths,
   KEPT_WITH_PODS,
@@ -19,10 +18,8 @@ import { cleanUpHost } from './cleanup.ts';
 import { removeFaults } from './end-faults.ts';
 import { withRecordedSettings } from './host-changes.ts';
 import { removeMergedContexts } from './kubeconfig/user-kubeconfig.ts';
-import { hasPodShims } from './leave-runtime.ts';
 import { usedRuntime } from './runtime-choice.ts';
-
-const PING_DEADLINE_MS = 10_000;
+import { requirePodsRemovable, requirePodsRemoved } from './stray-pods.ts';
 
 export type ResetOptions = {
   /**
@@ -34,8 +31,8 @@ export type ResetOptions = {
   readonly keepData?: boolean;
   /** After a failure, keep the data directory for another attempt. Default false. */
   readonly strict?: boolean;
-  /** Change nothing while pods run in a containerd that does not answer. Default false. */
-  readonly sparesPods?: boolean;
+  /** Reject, and keep the data directory, if pods in containerd cannot be removed. Default false. */
+  readonly refusesStrayPods?: boolean;
 };
 
 /** The name of the node that has used the data directory; undefined if it is not a node's. */
@@ -51,12 +48,17 @@ export async function installedNode(config: NodeConfig): Promise<string | undefi
  * Removes the node's containers, network and kubeconfig contexts, and deletes its data directory.
  * Returns a line for each thing that could not be removed. Rejects with config-invalid while the
  * node runs, or when the directory is not that of a node, with data-damaged if the record of its
- * runtime is invalid, and with runtime-failed as `sparesPods` says.
+ * runtime is invalid, and with runtime-failed as `refusesStrayPods` says.
  */
 export async function resetNode(
   config: NodeConfig,
   log: Logger,
-  { keepPods = false, keepData = false, strict = false, sparesPods = false }: ResetOptions = {},
+  {
+    keepPods = false,
+    keepData = false,
+    strict = false,
+    refusesStrayPods = false,
+  }: ResetOptions = {},
 ): Promise<readonly string[]> {
   const paths = dataPaths(config.dataDir);
   // Everything in the directory is deleted: check that it is a node's, whatever path was given.
@@ -79,8 +81,10 @@ export async function resetNode(
       const { endpoint = started.containerRuntimeEndpoint, abandoned } =
         (await usedRuntime(config.dataDir)) ?? {};
       const used = { ...started, containerRuntimeEndpoint: endpoint };
-      if (sparesPods) await requireNoStrayPods([endpoint, abandoned], paths.root);
+      const guarded = refusesStrayPods ? [endpoint, abandoned] : [];
+      await requirePodsRemovable(guarded, paths.root);
       failures.push(...(await cleanUpHost(used, log, { keepLogs: keepData, abandoned })));
+      await requirePodsRemoved(guarded, paths.root, failures);
       await unmountBelow(paths.pods);
       if (keepData) return failures;
       for (const error of await removeMergedContexts(paths.root)) {
@@ -96,32 +100,6 @@ export async function resetNode(
   // Last, so that an interrupted reset still recognizes the directory.
   await clearMachineRecord(paths.machine);
   return failures;
-}
-
-/**
- * Pods outlive a stopped containerd. Their volumes are in the data directory, and so is the record
- * that tells the next attempt where to find the pods.
- */
-async function requireNoStrayPods(
-  endpoints: readonly (string | undefined)[],
-  dataDir: string,
-): Promise<void> {
-  for (const endpoint of endpoints) {
-    if (!endpoint?.startsWith('/') || !(await hasPodShims(endpoint))) continue;
-    const runtime = { name: 'containerd', socketPath: endpoint } as const;
-    const answer = pingRuntime(runtime, AbortSignal.timeout(PING_DEADLINE_MS));
-    if (
-      await answer.then(
-        () => true,
-        () => false,
-      )
-    )
-      continue;
-    throw new SkeinError(
-      'runtime-failed',
-      `pods still run in containerd (${endpoint}), which does not answer, so ${dataDir} is kept: start or restart containerd, and run the reset again. If containerd is gone for good, reboot first`,
-    );
-  }
 }
 
 async function removeEntries(path: string, except: readonly string[]): Promise<void> {

@@ -10,6 +10,7 @@ import { loadConfig } from '../../../src/cli/settings-flags.ts';
 import { dataPaths } from '../../../src/data-directory/data-dir.ts';
 import { type ResetOptions, resetNode } from '../../../src/host/reset.ts';
 import { recordRuntime } from '../../../src/host/runtime-choice.ts';
+import { requirePodsRemoved } from '../../../src/host/stray-pods.ts';
 import { silentLogger as log } from '../../../src/lib/logger.ts';
 import { settleRuntime } from '../../../src/node/runtime-change/settle-runtime.ts';
 import { enterOwnMachine } from './machine.ts';
@@ -87,12 +88,16 @@ await t.test('reset: the data stays while pods outlive a stopped containerd', as
   const { paths, socketPath, reset } = await setUp();
   const endShim = startShim(socketPath);
   await t.rejects(
-    reset({ sparesPods: true }),
-    /pods still run in containerd .* is kept: start or restart/,
+    reset({ refusesStrayPods: true }),
+    /pods still run in containerd at \S+ \((?!the containers).* is kept: start or restart/,
   );
   t.ok(existsSync(paths.pods));
+  const afterCleanup = (failures: string[]) =>
+    requirePodsRemoved([socketPath], paths.root, failures);
+  await t.rejects(afterCleanup(['a stop hangs']), /a stop hangs.* is kept/);
+  await t.resolves(afterCleanup([]), 'the shim may be that of another node');
   await endShim();
-  await reset({ sparesPods: true });
+  await reset({ refusesStrayPods: true });
   t.notOk(existsSync(paths.root));
 });
 
