@@ -121,7 +121,7 @@ export class Hierarchies {
 
   /**
    * Kills the processes in the cgroup and below it, and waits a moment for their exit. Returns how
-   * many there were. A process that the kernel blocks exits later, but runs no more code of its own.
+   * many were killed. A process that the kernel blocks exits later, but runs none of its own code.
    */
   async killAll(path: string): Promise<number> {
     const killed = new Set<number>();

@@ -11,6 +11,7 @@ import type { PodServices } from '../deps.ts';
 import { imageFor } from '../images/image-for.ts';
 import { imageIdOf, type UsableImage } from '../images/images.ts';
 import type {
+  ContainerInspection,
   ContainerRequest,
   ImageAccounts,
   RuntimeInfo,
@@ -308,18 +309,13 @@ async function run(
   const started = await slots.runAhead(async () => {
     const id = await withTimeout('create', call, (inner) => runtime.create(body, inner));
     recordEvent({ type: 'Normal', reason: 'Created', message: `Created container: ${spec.name}` });
-    try {
-      await withTimeout('start', call, (inner) => runtime.start(id, inner));
-      await groups.configureContainer(pod.metadata.uid ?? '', id);
-      return { id, failure: undefined };
-    } catch (error) {
-      if (hasCode(error, 'aborted')) throw error;
-      return { id, failure: messageOf(error) };
-    }
+    const failed = await startCreated(services, id, signal);
+    if (failed === undefined) await groups.configureContainer(pod.metadata.uid ?? '', id);
+    return { id, failed };
   }, signal);
-  const { id, failure } = started;
-  if (failure !== undefined)
-    return startFailed(services, request, { ...how, id, failure, imageId });
+  const { id, failed } = started;
+  if (failed !== undefined)
+    return startFailed(services, request, { ...how, ...failed, id, imageId });
   const startedAtMs = clock.nowMs();
   recordEvent({ type: 'Normal', reason: 'Started', message: `Started container ${spec.name}` });
   const hasRecursiveMounts = body.mounts?.some(({ recursive }) => recursive) ?? false;
@@ -358,6 +354,26 @@ async function run(
   return { ...running, hookFailure: result.message };
 }
 
+/** Why a container has not started. `info` is undefined if the container is gone. */
+type FailedStart = { readonly failure: string; readonly info: ContainerInspection | undefined };
+
+/** Returns undefined if the container runs. It may run although the call has failed or timed out. */
+async function startCreated(
+  { runtime, clock }: PodServices,
+  id: string,
+  signal: AbortSignal,
+): Promise<FailedStart | undefined> {
+  const call = { clock, signal };
+  try {
+    await withTimeout('start', call, (inner) => runtime.start(id, inner));
+    return undefined;
+  } catch (error) {
+    if (hasCode(error, 'aborted')) throw error;
+    const info = await withTimeout('inspect', call, (inner) => runtime.inspect(id, inner));
+    return info?.state === 'running' ? undefined : { failure: messageOf(error), info };
+  }
+}
+
 /**
  * True if the sandbox is known to be dead. When the runtime dies, the sandbox and its containers
  * die together. A container's exit event may arrive before the sandbox's, and the agent then tries
@@ -382,15 +398,14 @@ async function isSandboxDead(
 async function startFailed(
   services: PodServices,
   { pod, spec, sandboxId }: StartRequest,
-  how: {
+  how: FailedStart & {
     readonly id: string;
-    readonly failure: string;
     readonly imageId: string;
     readonly recordEvent: RecordEvent;
     readonly signal: AbortSignal;
   },
 ): Promise<StartOutcome> {
-  const { id, failure, imageId, recordEvent, signal } = how;
+  const { id, failure, info, imageId, recordEvent, signal } = how;
   const call = { clock: services.clock, signal };
   if (await isSandboxDead(services, sandboxId, signal)) {
     await withTimeout('remove', call, (inner) => services.runtime.remove(id, inner));
@@ -401,14 +416,6 @@ async function startFailed(
     reason: 'Failed',
     message: `Error: failed to start container "${spec.name}": ${failure}`,
   });
-  const inspect = () =>
-    withTimeout('inspect', call, (inner) => services.runtime.inspect(id, inner));
-  let info = await inspect();
-  if (info?.state === 'running') {
-    // The call has failed, but the container runs. Without a kill it would have the exit code 0.
-    await withTimeout('kill', call, (inner) => services.runtime.kill(id, inner));
-    info = await inspect();
-  }
   if (info === undefined) {
     return { kind: 'waits', reason: 'RunContainerError', message: failure };
   }

@@ -149,8 +149,8 @@ class Reader {
   }
 
   /**
-   * The rest of a long line usually follows at once. If the pieces were sent before the line ends, a line of
-   * the other stream could get between them.
+   * The rest of a long line usually follows at once. If the pieces were sent before the line ends,
+   * a line of the other stream could get between them.
    */
   async #changesSoon(seen: number): Promise<boolean> {
     await this.#changes?.after(seen, PIECE_WAIT_MS);
