@@ -35,6 +35,8 @@ async function removeNamed(
   signal: AbortSignal,
 ): Promise<Removal> {
   const isMeant = (own: string) => canonicalName(own) === canonicalName(name);
+  // After an import with `ctr`, containerd lists the name on the replaced image too, until a lookup.
+  await store.find(name, signal);
   const image = (await store.list(signal)).find(
     (one) => hasId(one, name) || [...one.tags, ...one.digests].some(isMeant),
   );

@@ -1,6 +1,6 @@
 /**
- * The ImageStore on containerd. What an idle node needs comes from CRI. The other calls load
- * containerd's own services at their first use.
+ * The ImageStore on containerd. An idle node only lists and looks up images. The other calls load
+ * the rest of containerd's own services at their first use.
  */
 
 import { type Clock, holdingClock } from '../../../../../src/lib/clock.ts';
@@ -67,7 +67,7 @@ class ContainerdImages implements ImageStore {
 
   async rename(name: string, tags: readonly string[], signal: AbortSignal): Promise<void> {
     const image = await this.#require(name, signal);
-    const { renameImage } = await import('./images/records.ts');
+    const { renameImage } = await import('./images/naming.ts');
     await this.#native(`tagging image ${name}`, signal, (api) =>
       renameImage(api, { image, name, tags }, signal),
     );

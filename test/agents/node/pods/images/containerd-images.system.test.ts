@@ -104,9 +104,9 @@ async function checkShortName(t: Test, { containerd, store, runtime }: Node): Pr
   const records = () => containerd.ctr(['images', 'ls', '--quiet']);
   const idOfName = async () => (await runtime.image('short:1', signal))?.id;
   let builds = 0;
-  /** Imports a new image under the short name, and returns its id. */
-  const importShort = async (): Promise<string> => {
-    const { archive, ids } = await ociLayout([ARCHITECTURE], 'short:1', `build-${++builds}`);
+  /** Imports an image, by default a new one under the short name, and returns its id. */
+  const importShort = async (build = ++builds, name = 'short:1'): Promise<string> => {
+    const { archive, ids } = await ociLayout([ARCHITECTURE], name, `build-${build}`);
     await containerd.ctr(['images', 'import', '-'], archive);
     const [id = ''] = ids;
     await until('CRI lists the image', 30_000, async () => (await holders()).includes(id));
@@ -116,6 +116,19 @@ async function checkShortName(t: Test, { containerd, store, runtime }: Node): Pr
   t.match(await records(), /^short:1$/m);
   t.equal(await idOfName(), first);
   t.match(await records(), /^docker.io\/library\/short:1$/m, 'CRI can run only a full name');
+
+  await importShort(builds);
+  t.same(
+    (await store.find('short:1', signal))?.tags,
+    ['short:1'],
+    'a repeated import adds no name',
+  );
+
+  await importShort();
+  const newer = await importShort(++builds, 'docker.io/library/short:1');
+  t.equal(await idOfName(), newer, 'a newer full name wins');
+  t.same(await holders(), [newer]);
+  t.notMatch(await containerd.ctr(['images', 'ls']), /temporary/);
 
   const [second, third] = [await importShort(), await importShort()];
   t.equal(new Set([first, second, third]).size, 3);

@@ -12,9 +12,11 @@ import {
 import type { PullOutcome, PullProgress, RegistryAuth } from '../../../ports.ts';
 import { fullName, imageStatus } from './cri-view.ts';
 import { explainPull, explainSilence } from './explain-pull.ts';
+import { nameImage } from './naming.ts';
 import type { Lease, NativeApi } from './native-api.ts';
 import { type PullLimits, type PullState, PullWatch } from './pull-watch.ts';
-import { expandShortName, nameImage, recordOf, unname } from './records.ts';
+import { recordOf, unname } from './records.ts';
+import { expandShortName } from './short-names.ts';
 
 export type Pull = PullLimits & {
   readonly name: string;

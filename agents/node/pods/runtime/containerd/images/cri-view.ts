@@ -70,7 +70,8 @@ function imageOf({ id, repoTags, repoDigests, size, pinned }: Image): CriImage {
   return {
     id,
     configId: id,
-    tags: repoTags.map(shortName).sort(),
+    // CRI lists a name twice if both a short and a full record have had it.
+    tags: [...new Set(repoTags.map(shortName))].sort(),
     digests: repoDigests.map(shortName),
     sizeBytes: Number(size),
     isPinned: pinned,

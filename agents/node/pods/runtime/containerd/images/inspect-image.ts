@@ -39,7 +39,7 @@ async function expand(
   for (const name of names) {
     if ((await shortRecordOf(cri, name, signal)) === undefined) continue;
     const { NativeApi } = await import('./native-api.ts');
-    const { expandShortName } = await import('./records.ts');
+    const { expandShortName } = await import('./short-names.ts');
     await call(`naming image ${name}`, signal, () =>
       expandShortName(new NativeApi(cri, clock), name, signal),
     );

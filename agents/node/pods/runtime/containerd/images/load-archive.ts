@@ -16,9 +16,10 @@ import { type Listed, listedImages } from '../../../images/archive-lists.ts';
 import { type Built, isNative } from '../../../images/platforms.ts';
 import { fullName, shortName } from './cri-view.ts';
 import { inspectImage } from './inspect-image.ts';
+import { nameImage } from './naming.ts';
 import type { Lease, NativeApi } from './native-api.ts';
 import { type ArchiveFile, readArchive } from './read-archive.ts';
-import { type Naming, nameImage, type Target } from './records.ts';
+import type { Naming, Target } from './records.ts';
 import { storeImage } from './store-image.ts';
 
 type Files = ReadonlyMap<string, ArchiveFile>;

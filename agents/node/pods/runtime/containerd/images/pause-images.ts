@@ -3,8 +3,9 @@
 import { ARCHITECTURE } from '../../../../../../src/lib/architecture.ts';
 import { busyboxTar } from '../../sandbox-image.ts';
 import { STAND_IN_NAME } from './cri-view.ts';
+import { nameImage } from './naming.ts';
 import type { NativeApi } from './native-api.ts';
-import { nameImage, recordOf } from './records.ts';
+import { recordOf } from './records.ts';
 import { LAYER_TYPE, storeImage } from './store-image.ts';
 import { writeContent } from './write-content.ts';
 

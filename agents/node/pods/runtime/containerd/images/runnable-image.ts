@@ -9,8 +9,9 @@ import { SkeinError } from '../../../../../../src/lib/errors.ts';
 import { MANIFEST_BYTES_MAX } from '../../content-files.ts';
 import { fullName } from './cri-view.ts';
 import { inspectImage } from './inspect-image.ts';
+import { nameImage } from './naming.ts';
 import type { NativeApi } from './native-api.ts';
-import { nameImage, recordsOf, type Target, unname } from './records.ts';
+import { recordsOf, type Target, unname } from './records.ts';
 
 const CHECKPOINT_ANNOTATION = 'org.criu.checkpoint.container.name';
 const KNOWN_MAX = 256;
