@@ -13,7 +13,7 @@ import {
 } from './server/containerd.ts';
 import { powerCut, powerOff, reboot, rebootPastLogind } from './server/power.ts';
 import { purge } from './server/purge.ts';
-import { restartContainerd, restartSkein } from './server/restarts.ts';
+import { hangContainerd, restartContainerd, restartSkein } from './server/restarts.ts';
 import { system } from './server/system.ts';
 import { runOnServer } from './support/server.ts';
 
@@ -30,6 +30,7 @@ await runOnServer(t, options, {
   privileged,
   'restart-skein': restartSkein,
   'restart-containerd': restartContainerd,
+  'hang-containerd': hangContainerd,
   'power-off': powerOff,
   'power-cut': powerCut,
   systemd: switchToSystemdDriver,

@@ -53,3 +53,18 @@ export async function restartContainerd(t: Test, server: Server): Promise<void> 
   await startPod(t, server, { name: 'later', containers: [idle()] });
   t.equal(await guest.run(MAIN_PID), node, 'the same process of the node starts a new pod');
 }
+
+export async function hangContainerd(t: Test, server: Server): Promise<void> {
+  const { guest } = server;
+  await deploy(t, server);
+  const { processes } = RUNTIMES.containerd;
+  const daemonPid = () => guest.run('systemctl show --value --property=MainPID containerd');
+  const [before, containers] = [await daemonPid(), await guest.run(processes)];
+  await guest.run(`kill -STOP ${before}`);
+  const isNew = async () => ![before, '0'].includes(await daemonPid());
+  await eventually('the node has restarted containerd', isNew);
+  await server.ready();
+  await checkAnswers(t, server);
+  t.equal(await guest.run(processes), containers, 'containers outlast the restart');
+  await startPod(t, server, { name: 'after-hang', containers: [idle()] });
+}
