@@ -11,6 +11,7 @@ import { exists } from '../../../../../src/lib/missing-files.ts';
 import { entropyRandom } from '../../../../../src/lib/random.ts';
 import type { LinuxContainerUser } from '../../../../common/kinds.ts';
 import type { CniNetwork } from '../../../common/pod-attachment.ts';
+import { LABEL } from '../../common/labels.ts';
 import type {
   ContainerEvent,
   ContainerInspection,
@@ -27,7 +28,7 @@ import type {
 import { withheldCapabilities } from '../capabilities.ts';
 import { statusUserOf } from '../oci-user.ts';
 import { EXEC_ROOT, LOG_ROTATION, type RuntimeOptions } from '../options.ts';
-import { Cri, call } from './cri.ts';
+import { Cri, call, type Work } from './cri.ts';
 import {
   containerConfig,
   containerLogFile,
@@ -48,6 +49,7 @@ import {
 } from './cri-status.ts';
 import { readInfo, refuseIgnoredSettings, supportedVersion } from './daemon.ts';
 import { daemonPid } from './daemon-pid.ts';
+import { PodTurns } from './pod-turns.ts';
 import { CriStreams } from './streams/cri-streams.ts';
 
 /** Exists while SELinux is enforcing or permissive. */
@@ -64,6 +66,9 @@ export class ContainerdRuntime implements ContainerRuntime {
   readonly #network: CriNetwork;
   readonly #streams: CriStreams;
   readonly #images: CriImages;
+  readonly #turns: PodTurns;
+  /** The uid of the pod of each container that this process has created, but not yet started. */
+  readonly #unstarted = new Map<string, string>();
 
   constructor(options: RuntimeOptions) {
     const { socketPath, clock = holdingClock, random = entropyRandom() } = options;
@@ -74,7 +79,8 @@ export class ContainerdRuntime implements ContainerRuntime {
     this.#logRoot = logRoot;
     this.#events = new CriEvents({ cri, clock, random });
     this.#logs = new CriLogs({ cri, clock, events: this.#events }, { logRoot, logRotation });
-    this.#containers = new CriContainers({ cri, clock, logs: this.#logs });
+    this.#turns = new PodTurns(clock);
+    this.#containers = new CriContainers({ cri, clock, logs: this.#logs, turns: this.#turns });
     this.#streams = new CriStreams({ cri, clock }, execRoot);
     this.#network = new CriNetwork(cri, clock);
     this.#images = new CriImages(cri, options);
@@ -104,8 +110,15 @@ export class ContainerdRuntime implements ContainerRuntime {
   async runSandbox(request: SandboxRequest, signal: AbortSignal): Promise<string> {
     const run = async (attempt: number) => {
       const config = podSandboxConfig({ ...request, attempt }, this.#logRoot);
-      const { podSandboxId } = await call('starting the sandbox', signal, (options) =>
-        this.cri.runtime.runPodSandbox({ config, runtimeHandler: request.handler ?? '' }, options),
+      const { podSandboxId } = await this.#inTurn(
+        request.pod.uid,
+        'starting the sandbox',
+        signal,
+        (options) =>
+          this.cri.runtime.runPodSandbox(
+            { config, runtimeHandler: request.handler ?? '' },
+            options,
+          ),
       );
       return podSandboxId;
     };
@@ -122,7 +135,10 @@ export class ContainerdRuntime implements ContainerRuntime {
   }
 
   async list(label: string, signal: AbortSignal): Promise<readonly ContainerSummary[]> {
-    const filter = { labelSelector: Object.fromEntries([splitLabel(label)]) };
+    const [key, value] = splitLabel(label);
+    // The cleanup of a pod must also find what an abandoned call is still creating.
+    if (key === LABEL.podUid) await this.#turns.settled(value, signal);
+    const filter = { labelSelector: { [key]: value } };
     const [{ containers }, { items }] = await call('listing containers', signal, (options) =>
       Promise.all([
         this.cri.runtime.listContainers({ filter }, options),
@@ -156,8 +172,9 @@ export class ContainerdRuntime implements ContainerRuntime {
     const message = { podSandboxId, sandboxConfig, config };
     const logPath = join(podLogDirectory(this.#logRoot, sandbox), containerLogFile(request));
     const create = () =>
-      call(`creating the container ${name}`, signal, async (options) => {
+      this.#inTurn(sandbox.pod.uid, `creating the container ${name}`, signal, async (options) => {
         const { containerId } = await this.cri.runtime.createContainer(message, options);
+        this.#unstarted.set(containerId, sandbox.pod.uid);
         await this.#logs.prepare(containerId, logPath);
         return containerId;
       });
@@ -171,8 +188,10 @@ export class ContainerdRuntime implements ContainerRuntime {
   }
 
   async start(id: string, signal: AbortSignal): Promise<void> {
+    const podUid = this.#unstarted.get(id) ?? id;
+    this.#unstarted.delete(id);
     try {
-      await call('starting the container', signal, (options) =>
+      await this.#inTurn(podUid, 'starting the container', signal, (options) =>
         this.cri.runtime.startContainer({ containerId: id }, options),
       );
     } catch (error) {
@@ -235,6 +254,7 @@ export class ContainerdRuntime implements ContainerRuntime {
 
   remove(id: string, signal: AbortSignal): Promise<void> {
     this.#streams.forget(id);
+    this.#unstarted.delete(id);
     return this.#containers.remove(id, signal);
   }
 
@@ -269,5 +289,9 @@ export class ContainerdRuntime implements ContainerRuntime {
     signal: AbortSignal,
   ): Promise<AsyncIterable<Uint8Array>> {
     return this.#logs.read(id, options, signal);
+  }
+
+  #inTurn<T>(podUid: string, what: string, signal: AbortSignal, work: Work<T>): Promise<T> {
+    return this.#turns.run(podUid, signal, (own) => call(what, own, work));
   }
 }

@@ -22,6 +22,7 @@ import { STOP_SIGNAL } from './cri-config.ts';
 import type { CriLogs } from './cri-logs.ts';
 import { removeDamagedResults } from './cri-network.ts';
 import { containerSummary, type VerboseInfo, verboseInfoOf } from './cri-status.ts';
+import type { PodTurns } from './pod-turns.ts';
 
 type Found<Kind, Status> = {
   readonly kind: Kind;
@@ -31,7 +32,12 @@ type Found<Kind, Status> = {
 type FoundContainer = Found<'container', ContainerStatus>;
 type FoundSandbox = Found<'sandbox', PodSandboxStatus>;
 
-type Deps = { readonly cri: Cri; readonly clock: Clock; readonly logs: Pick<CriLogs, 'remove'> };
+type Deps = {
+  readonly cri: Cri;
+  readonly clock: Clock;
+  readonly logs: Pick<CriLogs, 'remove'>;
+  readonly turns: PodTurns;
+};
 
 const EXIT_POLL_MS = 100;
 const EXIT_RECORD_MS = 5_000;
@@ -89,16 +95,12 @@ export class CriContainers {
 
   /** See `ContainerRuntime.remove`. */
   async remove(id: string, signal: AbortSignal): Promise<void> {
-    const found = await this.container(id, signal);
-    if (found === undefined) return this.#removeSandbox(id, signal);
-    if (found.status.state === ContainerState.CONTAINER_RUNNING) await this.kill(id, signal);
-    await callUnlessAbsent('removing the container', signal, (options) =>
-      this.#cri.removeContainer({ containerId: id }, options),
+    const container = await this.container(id, signal);
+    const sandboxId = container?.info.sandboxID || id;
+    const podUid = (await this.sandbox(sandboxId, signal))?.status.metadata?.uid ?? sandboxId;
+    await this.#deps.turns.run(podUid, signal, (own) =>
+      container ? this.#removeContainer(id, own) : this.#removeSandbox(id, own),
     );
-    await this.#deps.logs.remove(id, found.status.logPath);
-    const { sandboxID = '' } = found.info;
-    const state = sandboxID && (await this.sandbox(sandboxID, signal))?.status.state;
-    if (state === PodSandboxState.SANDBOX_NOTREADY) await this.#removeIfEmpty(sandboxID, signal);
   }
 
   /** Removes the container that has the pod, name and attempt of the request. False if there is none. */
@@ -129,7 +131,7 @@ export class CriContainers {
     const sandboxes = await this.#sandboxesOf(pod, signal);
     const twin = sandboxes.find(({ metadata }) => metadata?.attempt === attempt);
     if (twin === undefined) return undefined;
-    await this.#removeSandbox(twin.id, signal);
+    await this.remove(twin.id, signal);
     if ((await this.sandbox(twin.id, signal)) === undefined) return attempt;
     return 1 + Math.max(...sandboxes.map(({ metadata }) => metadata?.attempt ?? 0));
   }
@@ -163,6 +165,20 @@ export class CriContainers {
       if (clock.monotonicMs() >= untilMs) return false;
       await sleep(EXIT_POLL_MS, clock, signal);
     }
+  }
+
+  async #removeContainer(id: string, signal: AbortSignal): Promise<void> {
+    // The call that had the turn before may have started or removed the container.
+    const found = await this.container(id, signal);
+    if (found === undefined) return;
+    if (found.status.state === ContainerState.CONTAINER_RUNNING) await this.kill(id, signal);
+    await callUnlessAbsent('removing the container', signal, (options) =>
+      this.#cri.removeContainer({ containerId: id }, options),
+    );
+    await this.#deps.logs.remove(id, found.status.logPath);
+    const { sandboxID = '' } = found.info;
+    const state = sandboxID && (await this.sandbox(sandboxID, signal))?.status.state;
+    if (state === PodSandboxState.SANDBOX_NOTREADY) await this.#removeIfEmpty(sandboxID, signal);
   }
 
   async #removeSandbox(id: string, signal: AbortSignal): Promise<void> {

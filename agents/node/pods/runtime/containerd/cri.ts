@@ -38,7 +38,7 @@ export class Cri {
   }
 }
 
-type Work<T> = (options: { readonly signal: AbortSignal }) => Promise<T>;
+export type Work<T> = (options: { readonly signal: AbortSignal }) => Promise<T>;
 
 /** Runs calls to containerd. Rejects with runtime-failed, whose message begins with `what`, or with aborted. */
 export async function call<T>(what: string, signal: AbortSignal, work: Work<T>): Promise<T> {

@@ -3,6 +3,7 @@
 import t from 'tap';
 import type { Cri } from '../../../../../agents/node/pods/runtime/containerd/cri.ts';
 import { CriContainers } from '../../../../../agents/node/pods/runtime/containerd/cri-containers.ts';
+import { PodTurns } from '../../../../../agents/node/pods/runtime/containerd/pod-turns.ts';
 import { VirtualClock } from '../../../../support/virtual-clock.ts';
 
 t.test('CRI: a sandbox that keeps exited containers is stopped only once', async (t) => {
@@ -10,13 +11,15 @@ t.test('CRI: a sandbox that keeps exited containers is stopped only once', async
   const containers = [{ id: 'exited' }];
   const runtime = {
     containerStatus: async () => ({}),
+    podSandboxStatus: async () => ({}),
     listContainers: async () => ({ containers }),
     stopPodSandbox: async () => calls.push('stop'),
     removePodSandbox: async () => calls.push('remove'),
   };
   const cri = { runtime } as unknown as Cri;
   const logs = { remove: async () => {} };
-  const found = new CriContainers({ cri, clock: new VirtualClock(), logs });
+  const clock = new VirtualClock();
+  const found = new CriContainers({ cri, clock, logs, turns: new PodTurns(clock) });
   const { signal } = new AbortController();
   for (const _ of [1, 2]) await found.remove('sandbox', signal);
   t.same(calls, ['stop']);
