@@ -56,9 +56,13 @@ export async function configureContainerd(host: HostPlan, oci: OciRuntime): Prom
     `[${cri}.containerd.runtimes.runc.options]`,
     `  BinaryName = ${JSON.stringify(oci.name === 'crun' ? oci.path : 'runc')}`,
   ];
-  await mkdir(`${host.dir}/root/etc/containerd`, { recursive: true });
-  await writeFile(`${host.dir}/root/etc/containerd/config.toml`, `${config.join('\n')}\n`);
+  await mkdir(dirname(configOf(host)), { recursive: true });
+  await writeFile(configOf(host), `${config.join('\n')}\n`);
 }
+
+export const hasContainerdConfig = (host: HostPlan): Promise<boolean> => exists(configOf(host));
+
+const configOf = ({ dir }: HostPlan): string => `${dir}/root/etc/containerd/config.toml`;
 
 /** Starts `program` on the host; it takes a moment until it answers. */
 export async function startContainerd(

@@ -6,7 +6,7 @@ import { isAlive, type ProcessId, signalProcess, waitGone } from '../faults/sign
 import { hasCode, SkeinError } from '../lib/errors.ts';
 import { maybeFindProgram } from '../lib/linux/find-program.ts';
 import { installCommand } from '../lib/linux/packages.ts';
-import { configureContainerd, startContainerd } from './containerd.ts';
+import { configureContainerd, hasContainerdConfig, startContainerd } from './containerd.ts';
 import { pathInHost } from './host.ts';
 import { daemonOf, type LabDaemons, type OciRuntime, RUNTIMES, runtimeOf } from './host-runtime.ts';
 import { START_DEADLINE_MS, waitFor } from './launch.ts';
@@ -28,7 +28,11 @@ const loadTrial = () => import('../../agents/node/pods/runtime/trial.ts');
  */
 export async function ensureRuntime(lab: LabSession, host: HostPlan): Promise<void> {
   const chosen = lab.state.ociRuntimes?.[host.name];
-  if (chosen) return void (await runDaemon(lab, host, chosen));
+  if (chosen) {
+    // A host whose disk was replaced has lost the configuration of its containerd.
+    const run = (await hasContainerdConfig(host)) ? runDaemon : runFirstDaemon;
+    return void (await run(lab, host, chosen));
+  }
   let oci = candidateOf(lab.state, host);
   if (oci.name === 'crun') {
     const daemon = await runFirstDaemon(lab, host, oci);
