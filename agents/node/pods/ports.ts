@@ -331,7 +331,10 @@ export interface ContainerRuntime {
    * removed first. If the start fails, the new sandbox is removed too.
    */
   runSandbox(request: SandboxRequest, signal: AbortSignal): Promise<string>;
-  /** All containers and sandboxes, in any state, that carry the label, given as `key=value`. */
+  /**
+   * All containers and sandboxes, in any state, that carry the label, given as `key=value`. A list by
+   * a pod's uid may first wait for the calls that are creating or removing parts of that pod.
+   */
   list(label: string, signal: AbortSignal): Promise<readonly ContainerSummary[]>;
   /**
    * Streams the events of containers with the label until the signal aborts. `onConnected` is

@@ -45,7 +45,7 @@ export const CONTAINER_EFFECTS: Effects<ContainerAction, PodScope> = {
       ...(target?.kind === 'running' && { targetId: target.id }),
     };
     context.pipe(
-      (stopped) => startContainer(services, request, AbortSignal.any([stopped, terminating])),
+      (stopped) => startContainer(services, request, { stopped, terminating }),
       (outcome) => ({ kind: 'start-finished', name, restartCount, outcome }),
       () => ({ kind: 'start-finished', name, restartCount, outcome: { kind: 'cancelled' } }),
     );

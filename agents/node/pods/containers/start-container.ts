@@ -69,12 +69,17 @@ class WaitingError extends Error {
   }
 }
 
-/** Performs the start. Rejects only when the signal fires. */
+/**
+ * Performs the start. Rejects only when a signal fires. Once the runtime has been asked to start the
+ * container, only `stopped` ends the wait: a terminating pod must know of the container to stop it
+ * gracefully.
+ */
 export async function startContainer(
   services: PodServices,
   request: StartRequest,
-  signal: AbortSignal,
+  { stopped, terminating }: { readonly stopped: AbortSignal; readonly terminating: AbortSignal },
 ): Promise<StartOutcome> {
+  const signal = AbortSignal.any([stopped, terminating]);
   const recordEvent = eventRecorderFor(services, request);
   const { pod, spec } = request;
   try {
@@ -84,7 +89,7 @@ export async function startContainer(
     const { image } = got;
     await setUpImageVolumes(services, request, signal);
     const body = await prepare(services, request, { image, recordEvent, signal });
-    return await run(services, request, { body, image, recordEvent, signal });
+    return await run(services, request, { body, image, recordEvent, signal, stopped });
   } catch (error) {
     if (error instanceof WaitingError) return error.outcome;
     if (hasCode(error, 'aborted')) throw error;
@@ -294,6 +299,7 @@ async function run(
   request: StartRequest,
   how: {
     readonly body: ContainerRequest;
+    readonly stopped: AbortSignal;
     readonly image: UsableImage;
     readonly recordEvent: RecordEvent;
     readonly signal: AbortSignal;
@@ -309,7 +315,7 @@ async function run(
   const started = await slots.runAhead(async () => {
     const id = await withTimeout('create', call, (inner) => runtime.create(body, inner));
     recordEvent({ type: 'Normal', reason: 'Created', message: `Created container: ${spec.name}` });
-    const failed = await startCreated(services, id, signal);
+    const failed = await startCreated(services, id, how.stopped);
     if (failed === undefined) await groups.configureContainer(pod.metadata.uid ?? '', id);
     return { id, failed };
   }, signal);

@@ -49,7 +49,10 @@ export const SANDBOX_EFFECTS: Effects<SandboxAction, PodScope> = {
   },
 };
 
-/** Creates and starts the sandbox and connects it. Leaves nothing behind when it rejects. */
+/**
+ * Creates and starts the sandbox and connects it. Leaves nothing behind when it fails. After an abort
+ * the runtime may still finish the sandbox, which the pod's cleanup or the next relist removes.
+ */
 async function createSandbox(
   services: PodServices,
   pod: Pod,

@@ -174,17 +174,16 @@ export class ContainerdRuntime implements ContainerRuntime {
     const create = () =>
       this.#inTurn(sandbox.pod.uid, `creating the container ${name}`, signal, async (options) => {
         const { containerId } = await this.cri.runtime.createContainer(message, options);
-        this.#unstarted.set(containerId, sandbox.pod.uid);
         await this.#logs.prepare(containerId, logPath);
         return containerId;
       });
-    try {
-      return await create();
-    } catch (error) {
+    const id = await create().catch(async (error: unknown) => {
       // An earlier call whose answer was lost may have left a container of this attempt.
       if (!(await this.#containers.removeTwin(request, signal).catch(() => false))) throw error;
       return create();
-    }
+    });
+    this.#unstarted.set(id, sandbox.pod.uid);
+    return id;
   }
 
   async start(id: string, signal: AbortSignal): Promise<void> {

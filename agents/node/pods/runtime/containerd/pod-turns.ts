@@ -1,8 +1,10 @@
 /**
- * Runs the calls that create, start or remove the parts of a pod, one at a time for each pod and each
- * to its end, as a kubelet does. containerd relies on both rules. After a cancelled start it leaves
- * the OCI runtime's process and a shim behind. And if a container is created while its sandbox is
- * being removed, containerd 2.1 crashes at the removal of that container.
+ * Runs the calls that create, start or remove the parts of a pod as a kubelet does:
+ *
+ * - A call is not cancelled when its pod is deleted. After a cancelled start, containerd leaves the
+ *   OCI runtime's process and a shim behind.
+ * - The calls of one pod run one at a time. If a container is created while its sandbox is being
+ *   removed, containerd 2.1 crashes at the removal of that container.
  */
 
 import { abortableWait } from '../../../../../src/lib/async.ts';
@@ -34,7 +36,7 @@ export class PodTurns {
     const own = new AbortController();
     let timer: Timer | undefined;
     const onAbort = () => {
-      if (hasCode(signal.reason, 'deadline-exceeded')) own.abort(signal.reason);
+      if (isDeadline(signal.reason)) own.abort(signal.reason);
       else timer = this.#clock.after(ABANDONED_MS_MAX, () => own.abort());
     };
     if (signal.aborted) own.abort(signal.reason);
@@ -47,8 +49,15 @@ export class PodTurns {
     return abortableWait(working, signal);
   }
 
-  /** Resolves when the work that the pod has by now is done. */
+  /** Resolves when the pod's running and queued calls have ended. */
   async settled(podUid: string, signal: AbortSignal): Promise<void> {
     (await this.#locks.take(podUid, signal))();
   }
+}
+
+/** True for the reason of `withDeadline`, and for that of `AbortSignal.timeout`. */
+function isDeadline(reason: unknown): boolean {
+  return (
+    hasCode(reason, 'deadline-exceeded') || (reason as Error | undefined)?.name === 'TimeoutError'
+  );
 }

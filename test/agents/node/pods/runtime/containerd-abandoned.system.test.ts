@@ -73,7 +73,9 @@ t.test('abandoned: a start finishes before the container is removed', async (t) 
   const { sandbox, container, states, cleanUp } = newPod();
   const id = await runtime.create(container(await runtime.runSandbox(sandbox, never)), never);
   await t.rejects(runtime.start(id, firingDuring('startContainer')), { code: 'aborted' });
-  t.same(await states(), ['running', 'running']);
+  // containerd refuses to remove a container that it is starting.
+  await runtime.remove(id, never);
+  t.same(await states(), ['running']);
   await cleanUp();
   t.same(await states(), []);
 });

@@ -38,6 +38,10 @@ t.test(
 );
 
 t.test('turns: a deadline cancels the work at once', async (t) => {
-  const { signal } = await abandon(new SkeinError('deadline-exceeded', 'too late'));
-  t.equal(signal.aborted, true);
+  for (const reason of [
+    new SkeinError('deadline-exceeded', 'too late'),
+    new DOMException('too late', 'TimeoutError'),
+  ]) {
+    t.equal((await abandon(reason)).signal.aborted, true, reason.name);
+  }
 });
