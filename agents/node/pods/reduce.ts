@@ -20,6 +20,7 @@ import {
 } from './containers/runtime-events.ts';
 import {
   onContainerSourcesChanged,
+  resetChangedBackoffs,
   resetInitContainers,
   skipStartBackoff,
   syncContainers,
@@ -178,6 +179,7 @@ function apply(step: PodStep, message: RecordMessage): void {
         onResizeAllocated(step, pod.spec);
         onVolumeSourcesChanged(step);
       }
+      resetChangedBackoffs(step, pod);
       addContainers(step);
       onPodUpdated(step);
       if (downwardMetadata(pod) !== downwardMetadata(message.pod)) onObjectsChanged(step);

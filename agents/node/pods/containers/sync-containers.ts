@@ -3,8 +3,10 @@
  * computePodActions. Pure.
  */
 
+import { isDeepStrictEqual } from 'node:util';
 import { unreachable } from '../../../../src/lib/invariant.ts';
 import { canonicalName } from '../../../../src/resources/core/pod/image-name.ts';
+import type { Pod } from '../../../common/kinds.ts';
 import { containerSpec, graceSecondsOf, hashOf } from '../common/pod-spec.ts';
 import { limitsOf } from '../common/resources.ts';
 import type {
@@ -75,6 +77,23 @@ export function onContainerSourcesChanged(step: ContainersStep, images: readonly
     if (reason === 'CreateContainerConfigError') return true;
     return IMAGE_REASONS.includes(reason) && arrived.has(canonicalName(imageOf(step, name)));
   });
+}
+
+/**
+ * Forgets the backoff of each container whose image or resources differ from those in `before`. The
+ * kubelet counts crashes separately for each image and resources, and failed pulls for each image.
+ */
+export function resetChangedBackoffs(step: ContainersStep, before: Pod): void {
+  for (const { name } of step.record.containers.values()) {
+    const [old, spec] = [containerSpec(before, name), containerSpec(step.record.pod, name)];
+    const hasNewImage = old?.image !== spec?.image;
+    if (!hasNewImage && isDeepStrictEqual(old?.resources ?? {}, spec?.resources ?? {})) continue;
+    updateContainer(step, name, { backoff: undefined, ...(hasNewImage && { pullFailures: 0 }) });
+    skipStartBackoff(
+      step,
+      (reason, other) => other === name && (hasNewImage || reason === 'CrashLoopBackOff'),
+    );
+  }
 }
 
 /** Makes the waiting containers that match due now. */

@@ -99,7 +99,7 @@ export type ContainerRecord = {
   readonly hasRecursiveMounts?: boolean;
   /** The user that the latest run was started as; undefined if unknown. */
   readonly user?: LinuxContainerUser | undefined;
-  readonly backoff?: RestartBackoff;
+  readonly backoff?: RestartBackoff | undefined;
   /** The image of an image volume, if the last start failed because that image was unavailable. */
   readonly volumeImage?: string | undefined;
   /** Consecutive failed pulls. */

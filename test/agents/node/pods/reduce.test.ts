@@ -258,6 +258,35 @@ t.test('objects-changed: a container that lacked an object or this image starts'
   t.equal(due('ImagePullBackOff', ['other:1']), false);
 });
 
+t.test('pod-changed: a new image or new resources end the backoff of a crash', async (t) => {
+  const main = { name: 'main', image: 'app:1' };
+  const crash = (id: string) => [hasStarted('main', id), hasExited(1, 'main', id)];
+  const changeTo = (container: typeof main) => {
+    const after = podAfter([SYNC, MOUNTED, CREATED, ...crash('c1'), ...crash('c2')]);
+    t.match(after.last().record.containers.get('main')?.phase, { reason: 'CrashLoopBackOff' });
+    const actions = after.send({ kind: 'pod-changed', pod: pod({ containers: [container] }) });
+    const delayMs = after.last().record.containers.get('main')?.backoff?.delayMs;
+    return { starts: actions.includes('start-container main'), delayMs };
+  };
+  const larger = { ...main, resources: { limits: { memory: '1Gi' } } };
+  t.same(changeTo(main), { starts: false, delayMs: 10_000 });
+  t.same(changeTo({ ...main, image: 'app:2' }), { starts: true, delayMs: 10_000 }, 'not doubled');
+  t.same(changeTo(larger), { starts: true, delayMs: 10_000 });
+});
+
+t.test('pod-changed: only a new image ends the backoff of a failed pull', async (t) => {
+  const reason = 'ImagePullBackOff';
+  const waiting = { kind: 'waiting', reason, sinceMs: 0, notBeforeMs: NOW } as const;
+  const starts = (change: object) => {
+    const containers = [{ name: 'main', image: 'app:1', ...change }];
+    const message = { kind: 'pod-changed', pod: pod({ containers }) } as const;
+    const { actions } = reduceFrom(withPhase(started(), 'main', waiting), message, NOW - 1);
+    return summarize(actions).includes('start-container main');
+  };
+  t.equal(starts({ image: 'app:2' }), true);
+  t.equal(starts({ resources: { limits: { memory: '1Gi' } } }), false);
+});
+
 /** Checked by tsc, which fails if one of these lines compiles. */
 export function forbiddenChanges(record: ReducedRecord, step: ContainersStep): void {
   // @ts-expect-error A record changed outside `reduce` is not accepted back.
