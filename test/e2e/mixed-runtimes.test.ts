@@ -2,7 +2,7 @@
 
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { writeFile } from 'node:fs/promises';
+import { readFile, rm, writeFile } from 'node:fs/promises';
 import t from 'tap';
 import { busyboxImage, readBusybox } from '../../scripts/lib/images.ts';
 import { buildImageArchive } from '../../src/lab/image-archive.ts';
@@ -105,7 +105,11 @@ await t.test('mixed: a pod outlives Skein, and a killed or paused containerd', a
 
 await t.test('mixed: the pod returns after a power cut, and the lab leaves nothing', async (t) => {
   await cluster.kill(CONTAINERD, true);
+  const config = `${cluster.directory(CONTAINERD)}/root/etc/containerd/config.toml`;
+  const settings = await readFile(config, 'utf8');
+  await rm(config);
   await cluster.startHost(CONTAINERD);
+  t.equal(await readFile(config, 'utf8'), settings, 'the lab replaces a lost configuration');
   await waitFor('the restart', async () => (await mainOn(CONTAINERD))?.restartCount === 1);
   t.match(await waitFor('its page', () => pageOf(CONTAINERD, DOCKER)), `on-${CONTAINERD}`);
   await labDown(cluster.name, () => {});
