@@ -30,12 +30,12 @@ export async function ensureRuntime(lab: LabSession, host: HostPlan): Promise<vo
   const chosen = lab.state.ociRuntimes?.[host.name];
   if (chosen) {
     // A host whose disk was replaced has lost the configuration of its containerd.
-    const run = (await hasContainerdConfig(host)) ? runDaemon : runFirstDaemon;
+    const run = (await hasContainerdConfig(host)) ? runDaemon : configureAndRunDaemon;
     return void (await run(lab, host, chosen));
   }
   let oci = candidateOf(lab.state, host);
   if (oci.name === 'crun') {
-    const daemon = await runFirstDaemon(lab, host, oci);
+    const daemon = await configureAndRunDaemon(lab, host, oci);
     const endpoint = endpointOf(lab.state, host.name, await lab.initOf(host));
     const { tryRuntime } = await loadTrial();
     const complaint = await tryRuntime(endpoint, AbortSignal.timeout(TRIAL_DEADLINE_MS));
@@ -47,7 +47,7 @@ export async function ensureRuntime(lab: LabSession, host: HostPlan): Promise<vo
   if (oci.name === 'runc' && lab.state.ociRuntime === 'crun') {
     throw new SkeinError('prerequisite-missing', `--oci-runtime crun: ${host.name}: ${oci.why}`);
   }
-  if (oci.name === 'runc') await runFirstDaemon(lab, host, oci);
+  if (oci.name === 'runc') await configureAndRunDaemon(lab, host, oci);
   await lab.save({ ociRuntimes: { ...lab.state.ociRuntimes, [host.name]: oci } });
 }
 
@@ -66,8 +66,8 @@ function candidateOf(state: LabState, host: HostPlan): OciRuntime {
   return { name: 'runc', why: `crun is not installed (${installCommand(['crun'])})` };
 }
 
-/** Later starts leave containerd's configuration as it is, so that a user's changes last. */
-async function runFirstDaemon(
+/** Overwrites containerd's configuration, which `runDaemon` leaves as a user has changed it. */
+async function configureAndRunDaemon(
   lab: LabSession,
   host: HostPlan,
   oci: OciRuntime,

@@ -70,9 +70,9 @@ class WaitingError extends Error {
 }
 
 /**
- * Performs the start. Rejects only when a signal fires. Once the runtime has been asked to start the
- * container, only `stopped` ends the wait: a terminating pod must know of the container to stop it
- * gracefully.
+ * Performs the start. Rejects only when a signal fires; `stopped` fires when the pod's actor stops.
+ * Once the runtime has been asked to start the container, `terminating` no longer ends the wait for
+ * that call, because the pod must know of the container to stop it gracefully.
  */
 export async function startContainer(
   services: PodServices,

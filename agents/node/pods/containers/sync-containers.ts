@@ -20,7 +20,7 @@ import type { PodRecord } from '../state/record.ts';
 import { blocksInitialization, type ContainersStep, updateContainer } from './container-state.ts';
 import { syncPodResize } from './pod-resize.ts';
 import { syncLimits } from './resize.ts';
-import { syncRestartAll, triggerOf } from './restart-all.ts';
+import { RESTARTING_ALL, syncRestartAll, triggerOf } from './restart-all.ts';
 import { decideRestart, shouldRestart, waitInBackoff } from './restart-policy.ts';
 import { beginStop, killIfOverdue } from './termination.ts';
 
@@ -82,17 +82,21 @@ export function onContainerSourcesChanged(step: ContainersStep, images: readonly
 /**
  * Forgets the backoff of each container whose image or resources differ from those in `before`. The
  * kubelet counts crashes separately for each image and resources, and failed pulls for each image.
+ * Unlike the kubelet, Skein does not resume an earlier count when a change is undone.
  */
 export function resetChangedBackoffs(step: ContainersStep, before: Pod): void {
-  for (const { name } of step.record.containers.values()) {
+  for (const { name, phase } of step.record.containers.values()) {
     const [old, spec] = [containerSpec(before, name), containerSpec(step.record.pod, name)];
     const hasNewImage = old?.image !== spec?.image;
     if (!hasNewImage && isDeepStrictEqual(old?.resources ?? {}, spec?.resources ?? {})) continue;
     updateContainer(step, name, { backoff: undefined, ...(hasNewImage && { pullFailures: 0 }) });
-    skipStartBackoff(
-      step,
-      (reason, other) => other === name && (hasNewImage || reason === 'CrashLoopBackOff'),
-    );
+    if (phase.kind !== 'waiting') continue;
+    if (phase.reason === 'CrashLoopBackOff') {
+      // If this container's exit has restarted all containers, the others share its backoff.
+      skipStartBackoff(step, (reason, other) => other === name || reason === RESTARTING_ALL);
+    } else if (hasNewImage && phase.reason !== RESTARTING_ALL) {
+      skipStartBackoff(step, (_, other) => other === name);
+    }
   }
 }
 

@@ -26,8 +26,10 @@ export function tearDownContainers(
 ): boolean {
   const graceMs = Math.max(GRACE_MS_MIN, deadlineMs - step.nowMs);
   const alive = [...step.record.containers.values()].filter(isAlive);
-  const regular = alive.filter(({ role }) => role !== 'sidecar');
-  const next = regular.length > 0 ? regular : alive.slice(-1);
+  // A start may hang for a minute. After the deadline, the sidecars no longer wait for such a start.
+  const awaited = alive.filter(({ phase }) => phase.kind !== 'starting' || !step.isDue(deadlineMs));
+  const regular = awaited.filter(({ role }) => role !== 'sidecar');
+  const next = regular.length > 0 ? regular : awaited.slice(-1);
   for (const container of next) {
     const { name, phase } = container;
     killIfOverdue(step, container);

@@ -13,6 +13,7 @@ import {
   type Reduction,
   reduce,
 } from '../../../../agents/node/pods/reduce.ts';
+import type { ContainerRecord } from '../../../../agents/node/pods/state/containers.ts';
 import type { Volumes } from '../../../../agents/node/pods/state/pod.ts';
 import type { RecordMessage } from '../../../../agents/node/pods/state/protocol.ts';
 import { runStep } from '../../../../agents/node/pods/state/step.ts';
@@ -277,14 +278,28 @@ t.test('pod-changed: a new image or new resources end the backoff of a crash', a
 t.test('pod-changed: only a new image ends the backoff of a failed pull', async (t) => {
   const reason = 'ImagePullBackOff';
   const waiting = { kind: 'waiting', reason, sinceMs: 0, notBeforeMs: NOW } as const;
-  const starts = (change: object) => {
+  const record = withPhase(started(), 'main', waiting);
+  const main = { ...record.containers.get('main'), pullFailures: 5 } as ContainerRecord;
+  const failed = { ...record, containers: new Map([['main', main]]) };
+  const after = (change: object) => {
     const containers = [{ name: 'main', image: 'app:1', ...change }];
-    const message = { kind: 'pod-changed', pod: pod({ containers }) } as const;
-    const { actions } = reduceFrom(withPhase(started(), 'main', waiting), message, NOW - 1);
-    return summarize(actions).includes('start-container main');
+    const next = reduceFrom(failed, { kind: 'pod-changed', pod: pod({ containers }) }, NOW - 1);
+    const starts = summarize(next.actions).includes('start-container main');
+    return [starts, next.record.containers.get('main')?.pullFailures];
   };
-  t.equal(starts({ image: 'app:2' }), true);
-  t.equal(starts({ resources: { limits: { memory: '1Gi' } } }), false);
+  t.same(after({ image: 'app:2' }), [true, 0]);
+  t.same(after({ resources: { limits: { memory: '1Gi' } } }), [false, 5]);
+});
+
+t.test('reduce: a sidecar waits for a start that hangs only until the deadline', async (t) => {
+  const spec = { initContainers: [{ name: 'proxy', image: 'app:1', restartPolicy: 'Always' }] };
+  const { send, last } = podAfter([SYNC, MOUNTED, CREATED, hasStarted('proxy', 'p1')], pod(spec));
+  t.equal(last().record.containers.get('main')?.phase.kind, 'starting');
+  const gone = pod(spec, { deletionTimestamp: 'now', deletionGracePeriodSeconds: 5 });
+  t.notOk(send({ kind: 'pod-changed', pod: gone }).includes('stop-container proxy'));
+  t.equal(last().wakeAtMs, NOW + 5_000);
+  t.same(send(SYNC, NOW + 5_000), ['stop-container proxy']);
+  t.same(send(hasExited(0, 'proxy', 'p1'), NOW + 5_000), [], 'the sandbox stays for the start');
 });
 
 /** Checked by tsc, which fails if one of these lines compiles. */

@@ -149,3 +149,22 @@ t.test('restart all: a new agent goes on from wherever the runtime shows', async
     'start-container done',
   ]);
 });
+
+t.test('restart all: a new image of the container that crashes ends the wait of all', async (t) => {
+  const untilMs = NOW + 300_000;
+  const waiting = (reason: string) =>
+    ({ kind: 'waiting', reason, sinceMs: NOW, notBeforeMs: untilMs }) as const;
+  let record: PodRecord = withPhase(started(gang), 'watcher', waiting('CrashLoopBackOff'));
+  for (const name of ['setup', 'main', 'done'])
+    record = withPhase(record, name, waiting('RestartingAllContainers'));
+  const afterNewImage = (changed: string) => {
+    const initContainers =
+      gang.spec.initContainers?.map((one) =>
+        one.name === changed ? { ...one, image: 'app:2' } : one,
+      ) ?? [];
+    const next = { ...gang, spec: { ...gang.spec, initContainers } };
+    return stepsOf(reduceFrom(record, { kind: 'pod-changed', pod: next }, NOW));
+  };
+  t.ok(afterNewImage('watcher').includes('start-container setup'));
+  t.notOk(afterNewImage('setup').includes('start-container setup'));
+});
