@@ -1,5 +1,6 @@
 /** Performs the actions of `sandbox-state.ts`: the sandbox and its CNI attachment. */
 
+import { abortError } from '../../../../src/lib/async.ts';
 import { hasCode, messageOf, SkeinError } from '../../../../src/lib/errors.ts';
 import type { Pod } from '../../../common/kinds.ts';
 import type { PodNetworkTarget } from '../../common/pod-attachment.ts';
@@ -25,8 +26,7 @@ const UNDEFINED_SHAPER: EventText = {
 export const SANDBOX_EFFECTS: Effects<SandboxAction, PodScope> = {
   'create-sandbox'({ attempt }, { services, context, record, terminating }) {
     context.pipe(
-      (stopped) =>
-        createSandbox(services, record.pod, attempt, AbortSignal.any([stopped, terminating])),
+      (stopped) => createSandbox(services, record.pod, attempt, { stopped, terminating }),
       (created) => ({ kind: 'sandbox-created', created, attempt }),
       (error) => ({ kind: 'sandbox-create-failed', failure: messageOf(error), attempt }),
     );
@@ -50,15 +50,17 @@ export const SANDBOX_EFFECTS: Effects<SandboxAction, PodScope> = {
 };
 
 /**
- * Creates and starts the sandbox and connects it. Leaves nothing behind when it fails. After an abort
- * the runtime may still finish the sandbox, which the pod's cleanup or the next relist removes.
+ * Creates and starts the sandbox and connects it. Leaves nothing behind when it rejects, unless the
+ * pod's actor has stopped. `terminating` does not end the wait for the runtime's call: the teardown
+ * would remove the cgroup and free the address of a sandbox that is still starting.
  */
 async function createSandbox(
   services: PodServices,
   pod: Pod,
   attempt: number,
-  signal: AbortSignal,
+  { stopped, terminating }: { readonly stopped: AbortSignal; readonly terminating: AbortSignal },
 ): Promise<CreatedSandbox> {
+  const signal = AbortSignal.any([stopped, terminating]);
   const { settings, clock, slots, checkpoints, runtimeClasses, groups } = services;
   const { sandboxImage } = settings;
   const call = { clock, signal };
@@ -74,12 +76,14 @@ async function createSandbox(
     : await expectRuntimeAttachment(services, call);
   const id = await slots.run(async () => {
     const place = { image: sandboxImage, attempt, parentGroup, handler, userNamespace };
-    const starting = runSandbox(services, sandboxRequest(pod, settings, place), call);
+    const request = sandboxRequest(pod, settings, place);
+    const starting = runSandbox(services, request, { clock, signal: stopped });
     services.evidence?.watch('runtime', starting);
     services.evidence?.watch('sandbox', starting);
     return starting;
   }, signal);
   try {
+    if (signal.aborted) throw abortError(signal);
     const connecting = connect(services, pod, { id, isNew: true }, signal);
     services.evidence?.watch('sandbox', connecting);
     const ips = await connecting;

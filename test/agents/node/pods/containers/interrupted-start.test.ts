@@ -51,3 +51,29 @@ t.test('start: a pod that is deleted during the call stops its container gracefu
   await node.podUntil('web', 'is gone', (pod) => pod === undefined);
   t.ok(stops().some(({ args }) => args[0] === id && args[1] > 0));
 });
+
+t.test('start: a pod that is deleted during the start of its sandbox waits for it', async (t) => {
+  const runtime = new MemoryRuntime(systemClock);
+  runtime.addImage('busybox:1');
+  const runSandbox = runtime.runSandbox.bind(runtime);
+  const [begun, released] = [Promise.withResolvers<AbortSignal>(), Promise.withResolvers<void>()];
+  runtime.runSandbox = async (request, signal) => {
+    if (request.pod.name === 'web') {
+      begun.resolve(signal);
+      await released.promise;
+    }
+    return runSandbox(request, signal);
+  };
+  const node = await TestNode.start({ runtime, mounter: memoryMounter });
+  t.teardown(() => node.stop());
+  await node.run('web', { containers: [sleeper] });
+  const signal = await begun.promise;
+  await node.client.delete('Pod', { namespace: 'default', name: 'web' });
+  await node.run('later', { containers: [sleeper] });
+  await node.podUntil('later', 'is ready', isReady);
+  t.equal(signal.aborted, false);
+  t.ok(await node.pod('web'), 'the teardown has not overtaken the start');
+  released.resolve();
+  await node.podUntil('web', 'is gone', (pod) => pod === undefined);
+  t.same(await runtime.list(`${LABEL.podName}=web`, signal), []);
+});
