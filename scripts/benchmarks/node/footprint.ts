@@ -14,14 +14,12 @@ import { endAtDisposalOrSignal } from '../common/signals.ts';
 import { type Pss, pssAmong } from './shared-memory.ts';
 
 const HOST = 'node1';
-/** By then Skein has released the garbage of its start. */
-const EARLY_MS = 150_000;
 /**
  * By then Skein has released the garbage of its first snapshot, and containerd the garbage of its
  * start, for which Go needs two of the collections that it forces every two minutes.
  */
-const SETTLED_MS = 20 * 60_000;
-const QUICK_MS = 15_000;
+const IDLE_MS = 20 * 60_000;
+const SAMPLE_MS = 30_000;
 /** They keep the host's namespaces, and enter them. A real machine has none of them. */
 const LAB_PROGRAMS = ['unshare', 'nsenter', 'sleep'];
 
@@ -36,17 +34,16 @@ export async function benchFootprint(quick: boolean): Promise<Row[]> {
     return startBenchLab(name, 1, { program, runtime });
   };
   const [docker, containerd] = [await start('docker'), await start('containerd')];
-  const measureAfter = async (waitMs: number) => {
-    await pause(quick ? QUICK_MS : waitMs);
-    return { onDocker: await sizesOf(docker), onContainerd: await sizesOf(containerd) };
-  };
-  const early = await measureAfter(EARLY_MS);
-  const { onDocker, onContainerd } = await measureAfter(SETTLED_MS - EARLY_MS);
-  const [ours, peer] = [allOf(onContainerd), allOf(onDocker)];
-  const anonymous = (sizes: readonly Pss[]) => `${sumOf(sizes, 'anonymousMib').toFixed(1)} MiB`;
-  const row = (what: string, sizes: readonly Pss[], goal = 'none'): Row => ({
+  const samples = quick ? 1 : IDLE_MS / SAMPLE_MS;
+  const [onDocker, onContainerd] = await Promise.all([
+    settledSizes(docker, samples),
+    settledSizes(containerd, samples),
+  ]);
+  const [ours, peer] = [sumOf(onContainerd.values()), sumOf(onDocker.values())];
+  const anonymous = ({ anonymousMib }: Pss) => `${anonymousMib.toFixed(1)} MiB`;
+  const row = (what: string, size: Pss, goal = 'none'): Row => ({
     what,
-    measured: describe(sizes),
+    measured: describe(size),
     goal,
   });
   return [
@@ -60,22 +57,37 @@ export async function benchFootprint(quick: boolean): Promise<Row[]> {
       peer: `with Docker: ${anonymous(peer)}`,
       goal: '95 MiB',
     },
-    {
-      ...row('with containerd: PSS soon after the start', allOf(early.onContainerd)),
-      peer: `with Docker: ${describe(allOf(early.onDocker))}`,
-    },
-    ...[...onContainerd].map(([name, sizes]) => row(`with containerd: PSS of ${name}`, sizes)),
+    ...[...onContainerd].map(([name, size]) => row(`with containerd: PSS of ${name}`, size)),
     row('PSS of an idle node with Docker and all programs', peer),
-    ...[...onDocker].map(([name, sizes]) => row(`PSS of ${name}, with Docker`, sizes)),
+    ...[...onDocker].map(([name, size]) => row(`PSS of ${name}, with Docker`, size)),
   ];
 }
 
-/** Returns the sizes of the host's processes, by the name of their program. */
-async function sizesOf(lab: BenchLab): Promise<Map<string, Pss[]>> {
+/**
+ * Returns the sizes of the last sample, but with the most pages of files that each program has had.
+ * Some kernels drop unused pages of files although memory is free, which is no merit of a program.
+ */
+async function settledSizes(lab: BenchLab, samples: number): Promise<Map<string, Pss>> {
+  const fileMibMax = new Map<string, number>();
+  const sizes = new Map<string, Pss>();
+  for (let taken = 0; taken < samples; taken++) {
+    await pause(SAMPLE_MS);
+    sizes.clear();
+    for (const [name, size] of await sizesOf(lab)) {
+      const fileMib = Math.max(size.fileMib, fileMibMax.get(name) ?? 0);
+      fileMibMax.set(name, fileMib);
+      sizes.set(name, { ...size, fileMib });
+    }
+  }
+  return sizes;
+}
+
+/** Returns the size of each program of the host. */
+async function sizesOf(lab: BenchLab): Promise<Map<string, Pss>> {
   const programs = await programsOf(lab);
   const sizes = await pssAmong([...programs.keys()]);
   const groups = Map.groupBy(sizes, ([pid]) => programs.get(pid) ?? '');
-  return new Map([...groups].map(([name, own]) => [name, own.map(([, size]) => size)]));
+  return new Map([...groups].map(([name, own]) => [name, sumOf(own.map(([, size]) => size))]));
 }
 
 /** Returns the name of the program of each process on the host, by pid. */
@@ -91,13 +103,12 @@ async function programsOf(lab: BenchLab): Promise<Map<number, string>> {
   return programs;
 }
 
-const allOf = (programs: Map<string, Pss[]>): Pss[] => [...programs.values()].flat();
-
-function sumOf(sizes: readonly Pss[], key: keyof Pss): number {
-  return sizes.reduce((mib, size) => mib + size[key], 0);
+function sumOf(sizes: Iterable<Pss>): Pss {
+  const all = [...sizes];
+  const sum = (key: keyof Pss) => all.reduce((mib, size) => mib + size[key], 0);
+  return { anonymousMib: sum('anonymousMib'), fileMib: sum('fileMib') };
 }
 
-function describe(sizes: readonly Pss[]): string {
-  const [anonymous, file] = [sumOf(sizes, 'anonymousMib'), sumOf(sizes, 'fileMib')];
-  return `${(anonymous + file).toFixed(1)} MiB (${anonymous.toFixed(1)} anonymous, ${file.toFixed(1)} of files)`;
+function describe({ anonymousMib, fileMib }: Pss): string {
+  return `${(anonymousMib + fileMib).toFixed(1)} MiB (${anonymousMib.toFixed(1)} anonymous, ${fileMib.toFixed(1)} of files)`;
 }

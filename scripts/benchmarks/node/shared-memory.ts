@@ -22,10 +22,16 @@ const PRESENT = 1n << 63n;
 const OF_FILE = 1n << 61n;
 const FRAME = (1n << 55n) - 1n;
 
-/** Returns the PSS of each process, by pid. Throws unless it runs as root, who alone sees page frames. */
+/**
+ * Returns the PSS of each process, by pid, without those that have ended meanwhile. Throws unless it
+ * runs as root, who alone sees page frames.
+ */
 export async function pssAmong(pids: readonly number[]): Promise<Map<number, Pss>> {
   const pages = new Map<number, Page[]>();
-  for (const pid of pids) pages.set(pid, await residentPages(pid));
+  for (const pid of pids) {
+    const own = await residentPages(pid).catch(ifEnded);
+    if (own) pages.set(pid, own);
+  }
   const users = Map.groupBy([...pages.values()].flat(), ({ frame }) => frame);
   if (users.has(0)) throw new Error('the kernel shows page frames only to root');
   const mibOf = (some: readonly Page[]) =>
@@ -38,6 +44,10 @@ export async function pssAmong(pids: readonly number[]): Promise<Map<number, Pss
     fileMib: mibOf(own.filter(({ isAnonymous }) => !isAnonymous)),
   });
   return new Map([...pages].map(([pid, own]) => [pid, pssOf(own)]));
+}
+
+function ifEnded(error: NodeJS.ErrnoException): undefined {
+  if (error.code !== 'ENOENT' && error.code !== 'ESRCH') throw error;
 }
 
 async function residentPages(pid: number): Promise<Page[]> {
