@@ -12,7 +12,7 @@ const PRINT_SETTINGS =
   "console.log(...process.execArgv, process.env.MALLOC_MMAP_THRESHOLD_ ?? '');";
 
 /** Without `totalKib` the machine has no /proc/meminfo. */
-async function flagsOn(t: Test, totalKib?: number): Promise<string> {
+async function flagsOn(t: Test, totalKib?: number, command = 'up'): Promise<string> {
   const root = testdir(t, {
     scripts: { skein: LAUNCHER.replaceAll('/proc/meminfo', '"$root/meminfo"') },
     lib: { 'cli-main.js': PRINT_SETTINGS },
@@ -20,7 +20,7 @@ async function flagsOn(t: Test, totalKib?: number): Promise<string> {
     ...(totalKib && { meminfo: `MemTotal:       ${totalKib} kB\nMemFree:           1000 kB\n` }),
   });
   const env = { PATH: process.env['PATH'], HOME: root };
-  return (await runCommand('sh', [`${root}/scripts/skein`], { env })).trim();
+  return (await runCommand('sh', [`${root}/scripts/skein`, command], { env })).trim();
 }
 
 const ordinary = (await launcherRuntime()).flags.join(' ');
@@ -36,3 +36,8 @@ for (const [machine, totalKib, flags] of [
     t.equal(await flagsOn(t, totalKib), flags);
   });
 }
+
+t.test('launcher: a short command gets only the flag for the heap', async (t) => {
+  t.equal(await flagsOn(t, undefined, 'join'), ordinary);
+  t.match(await flagsOn(t, undefined, 'status'), /^--max-semi-space-size=\d+$/);
+});
