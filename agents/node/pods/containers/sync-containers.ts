@@ -92,8 +92,13 @@ export function resetChangedBackoffs(step: ContainersStep, before: Pod): void {
     updateContainer(step, name, { backoff: undefined, ...(hasNewImage && { pullFailures: 0 }) });
     if (phase.kind !== 'waiting') continue;
     if (phase.reason === 'CrashLoopBackOff') {
-      // If this container's exit has restarted all containers, the others share its backoff.
-      skipStartBackoff(step, (reason, other) => other === name || reason === RESTARTING_ALL);
+      // If this container's exit has restarted all containers, the others wait until the same time.
+      const { containers, round } = step.record;
+      skipStartBackoff(step, (_, other) => {
+        const its = containers.get(other)?.phase;
+        const isShared = its?.kind === 'waiting' && its.notBeforeMs === phase.notBeforeMs;
+        return other === name || (round !== undefined && isShared);
+      });
     } else if (hasNewImage && phase.reason !== RESTARTING_ALL) {
       skipStartBackoff(step, (_, other) => other === name);
     }

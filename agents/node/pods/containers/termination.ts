@@ -26,7 +26,8 @@ export function tearDownContainers(
 ): boolean {
   const graceMs = Math.max(GRACE_MS_MIN, deadlineMs - step.nowMs);
   const alive = [...step.record.containers.values()].filter(isAlive);
-  // A start may hang for a minute. After the deadline, the sidecars no longer wait for such a start.
+  // Sidecars stop after the regular containers, but the start of a container can hang for a minute.
+  // After the deadline, the sidecars no longer wait for such a start.
   const awaited = alive.filter(({ phase }) => phase.kind !== 'starting' || !step.isDue(deadlineMs));
   const regular = awaited.filter(({ role }) => role !== 'sidecar');
   const next = regular.length > 0 ? regular : awaited.slice(-1);

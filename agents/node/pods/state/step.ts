@@ -33,7 +33,10 @@ export type EffectScope<Services> = {
   readonly context: ActorContext<PodMessage>;
   /** The record that `reduce` returned with the action. */
   readonly record: PodRecord;
-  /** Aborts when the pod starts terminating, which cancels mounts, sandbox creation and starts. */
+  /**
+   * Aborts when the pod starts terminating. That cancels mounts, pulls and the preparation of starts,
+   * but not a call to the runtime that already starts a sandbox or a container.
+   */
   readonly terminating: AbortSignal;
 };
 

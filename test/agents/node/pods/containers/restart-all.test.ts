@@ -150,21 +150,38 @@ t.test('restart all: a new agent goes on from wherever the runtime shows', async
   ]);
 });
 
+function withNewImage({ record }: Reduction, name: string): Reduction {
+  const change = <T extends { name: string }>(one: T) =>
+    one.name === name ? { ...one, image: 'app:2' } : one;
+  const initContainers = record.pod.spec.initContainers?.map(change) ?? [];
+  const changed = { ...record.pod, spec: { ...record.pod.spec, initContainers } };
+  return reduceFrom(record, { kind: 'pod-changed', pod: changed }, NOW);
+}
+
 t.test('restart all: a new image of the container that crashes ends the wait of all', async (t) => {
-  const untilMs = NOW + 300_000;
-  const waiting = (reason: string) =>
-    ({ kind: 'waiting', reason, sinceMs: NOW, notBeforeMs: untilMs }) as const;
-  let record: PodRecord = withPhase(started(gang), 'watcher', waiting('CrashLoopBackOff'));
-  for (const name of ['setup', 'main', 'done'])
-    record = withPhase(record, name, waiting('RestartingAllContainers'));
-  const afterNewImage = (changed: string) => {
-    const initContainers =
-      gang.spec.initContainers?.map((one) =>
-        one.name === changed ? { ...one, image: 'app:2' } : one,
-      ) ?? [];
-    const next = { ...gang, spec: { ...gang.spec, initContainers } };
-    return stepsOf(reduceFrom(record, { kind: 'pod-changed', pod: next }, NOW));
-  };
-  t.ok(afterNewImage('watcher').includes('start-container setup'));
-  t.notOk(afterNewImage('setup').includes('start-container setup'));
+  const waiting = exits(exits(exits(restarted(), 'watcher', 88), 'main', 137), 'done', 137);
+  t.ok(stepsOf(withNewImage(waiting, 'watcher')).includes('start-container setup'));
+  t.notOk(stepsOf(withNewImage(waiting, 'setup')).includes('start-container setup'));
+});
+
+t.test('restart all: so it does for containers that have never run', async (t) => {
+  const initContainers = [
+    { name: 'setup', image, restartPolicy: 'Never', restartPolicyRules: rules },
+  ];
+  const record = withPhase(
+    started(pod({ restartPolicy: 'Never', initContainers })),
+    'setup',
+    running('setup'),
+  );
+  const waiting = exits(starts(exits({ record }, 'setup', 88), 'setup'), 'setup', 88);
+  t.strictSame(stepsOf(waiting), ['back-off setup']);
+  const fixed = withNewImage(waiting, 'setup');
+  const hash = hashOf({ name: 'setup', image: 'app:2' });
+  const outcome = { kind: 'running', id: 'setup', startedAtMs: NOW, imageId: '', hash } as const;
+  const next = reduceFrom(
+    fixed.record,
+    { kind: 'start-finished', name: 'setup', restartCount: 2, outcome },
+    NOW,
+  );
+  t.strictSame(stepsOf(exits(next, 'setup', 0)), ['start-container main']);
 });
