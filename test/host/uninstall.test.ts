@@ -36,6 +36,7 @@ const FAKE_HOST = `data:text/javascript,${encodeURIComponent(`
   export const disableService = async () => host.steps.push('disabled');
   export const cleanUpHost = async () => host.leftovers, removeMergedContexts = async () => [];
   export const withRecordedSettings = async (config) => config, usedRuntime = async () => {};
+  export const requirePodsRemovable = async () => {}, requirePodsRemoved = async () => {};
   export const stopNodeProcess = async () => {}, waitForExit = async () => {}, removeFaults = async () => {};`)}`;
 
 /** The query gives this test a copy of the module, even if the process has loaded it before. */
