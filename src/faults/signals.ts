@@ -5,13 +5,14 @@
 
 import { readFile } from 'node:fs/promises';
 import { setTimeout as delay } from 'node:timers/promises';
-import { readProcessStat } from '../lib/linux/process-stat.ts';
+import { readProcessStat, readThreadStates } from '../lib/linux/process-stat.ts';
 
 /** A process in the caller's pid namespace. `startTime` is field 22 of /proc/pid/stat. */
 export type ProcessId = { readonly pid: number; readonly startTime: string };
 
 const POLL_MS = 20;
 const KILL_DEADLINE_MS = 15_000;
+const PAUSE_DEADLINE_MS = 15_000;
 
 /** Returns the identity of a running process, or undefined when its last thread has ended. */
 export async function identify(pid: number): Promise<ProcessId | undefined> {
@@ -58,9 +59,20 @@ export async function killProcess(id: ProcessId | undefined): Promise<boolean> {
   return waitGone(id, KILL_DEADLINE_MS);
 }
 
-/** Stops all threads of the process; false if it has exited. */
-export const pauseProcess = (id: ProcessId | undefined): Promise<boolean> =>
-  signalProcess(id, 'SIGSTOP');
+/**
+ * Sends SIGSTOP, and waits up to 15 s until no thread of the process can run; false if the process
+ * has exited. The kernel hands the signal to one thread, which then stops the others. Until that
+ * thread gets a processor, the other threads go on working and answering requests.
+ */
+export async function pauseProcess(id: ProcessId | undefined): Promise<boolean> {
+  if (!id || !(await signalProcess(id, 'SIGSTOP'))) return false;
+  const deadline = performance.now() + PAUSE_DEADLINE_MS;
+  // A thread in state D is not awaited, because it may wait for a hung disk for ever.
+  while (/[RS]/.test(await readThreadStates(id.pid)) && performance.now() < deadline) {
+    await delay(POLL_MS);
+  }
+  return true;
+}
 
 /** Lets a paused process go on; does nothing to a running one. */
 export async function resumeProcess(id: ProcessId | undefined): Promise<void> {

@@ -1,12 +1,13 @@
 /** The runtime's daemon on this machine: its socket, its process and its systemd unit. */
 
-import { readdir, readFile } from 'node:fs/promises';
+import { readFile } from 'node:fs/promises';
 import { setTimeout as delay } from 'node:timers/promises';
 import type { RuntimeName } from '../../../agents/node/pods/ports.ts';
 import type { RuntimeChoice } from '../../../agents/node/pods/runtime/open-runtime.ts';
 import { pingRuntime } from '../../../agents/node/pods/runtime/trial.ts';
 import { messageOf } from '../../lib/errors.ts';
 import { runCommand } from '../../lib/linux/command.ts';
+import { readOfEach, readThreadStates } from '../../lib/linux/process-stat.ts';
 import { hasSocket } from '../../lib/linux/socket-owner.ts';
 import { ifMissing } from '../../lib/missing-files.ts';
 import { http } from '../../lib/node-http.ts';
@@ -88,10 +89,10 @@ async function observeDaemon({
   const proc = `/proc/${unit['MainPID']}`;
   if (unit['ActiveState'] !== 'active' || !(await hasSocket(proc, socketPath))) return undefined;
   const words = (await readFile(`${proc}/cmdline`, 'utf8')).split('\0');
-  const threads = await readAll(`${proc}/task`, 'status');
-  const programs = await readAll('/proc', 'comm');
+  const threadStates = await readThreadStates(Number(unit['MainPID']));
+  const programs = await readOfEach('/proc', 'comm');
   return {
-    threadStates: threads.map((status) => /^State:\s*(\w)/m.exec(status)?.[1] ?? '').join(''),
+    threadStates,
     words,
     ...(name === 'docker'
       ? {
@@ -111,20 +112,6 @@ async function observeDaemon({
 function containerdComplaint(words: readonly string[]): Promise<string | undefined> {
   const [program = 'containerd', ...flags] = words.filter(Boolean);
   return runCommand(program, [...flags, 'config', 'dump']).then(() => undefined, messageOf);
-}
-
-/** Reads `file` of each process or thread in `directory`, and skips those that end meanwhile. */
-async function readAll(directory: string, file: string): Promise<string[]> {
-  const texts: string[] = [];
-  for (const id of (await readdir(directory)).filter((name) => /^\d+$/.test(name))) {
-    try {
-      texts.push(await readFile(`${directory}/${id}/${file}`, 'utf8'));
-    } catch (error) {
-      const { code } = error as NodeJS.ErrnoException;
-      if (code !== 'ENOENT' && code !== 'ESRCH') throw error;
-    }
-  }
-  return texts;
 }
 
 async function activeDependentsOf(unit: UnitProperties): Promise<string[]> {

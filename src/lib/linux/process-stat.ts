@@ -1,6 +1,6 @@
 /** Whether a process runs, and which one it is, by /proc/PID/stat (proc(5)). */
 
-import { readFile } from 'node:fs/promises';
+import { readdir, readFile } from 'node:fs/promises';
 
 export type ProcessStat = {
   readonly pid: number;
@@ -46,11 +46,35 @@ export async function readProcessStat(pid: number): Promise<ProcessStat | undefi
   return parseProcessStat(await readFile(`/proc/${pid}/stat`, 'utf8').catch(() => ''));
 }
 
+/** Returns a letter for the state of each thread, such as `SSR`; none if the process has ended. */
+export async function readThreadStates(pid: number): Promise<string> {
+  const texts = await readOfEach(`/proc/${pid}/task`, 'stat');
+  return texts.map((text) => fieldsOf(text)[FIELDS.state]).join('');
+}
+
+/** Reads `file` of each process or thread in `directory`, and skips those that end meanwhile. */
+export async function readOfEach(directory: string, file: string): Promise<string[]> {
+  const texts: string[] = [];
+  for (const id of (await unlessEnded(readdir(directory))) ?? []) {
+    if (!/^\d+$/.test(id)) continue;
+    const text = await unlessEnded(readFile(`${directory}/${id}/${file}`, 'utf8'));
+    if (text !== undefined) texts.push(text);
+  }
+  return texts;
+}
+
 /** Returns the processor time of the process and of the programs it has run, in clock ticks. */
 export function parseCpuTicks(text: string): number {
   // User and system time, each its own and its children's.
   const times = fieldsOf(text).slice(FIELDS.times, FIELDS.times + 4);
   return times.reduce((sum, ticks) => sum + Number(ticks), 0);
+}
+
+function unlessEnded<T>(reading: Promise<T>): Promise<T | undefined> {
+  return reading.catch((error: NodeJS.ErrnoException) => {
+    if (error.code === 'ENOENT' || error.code === 'ESRCH') return undefined;
+    throw error;
+  });
 }
 
 /** The name is in parentheses and may contain anything. */

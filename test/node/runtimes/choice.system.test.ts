@@ -3,6 +3,7 @@
 import { mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import t from 'tap';
 import { loadConfig } from '../../../src/cli/settings-flags.ts';
+import { identify, pauseProcess } from '../../../src/faults/signals.ts';
 import {
   checkContainerd,
   checkContainerdRuntime,
@@ -108,7 +109,7 @@ await t.test('containerd: its settings, its proxy and a hang are noticed', async
   t.equal(await isSilent(new AbortController().signal), false);
   const proc = await findListener('containerd', socketPath);
   const pid = Number.parseInt(await readFile(`${proc}/stat`, 'utf8'), 10);
-  process.kill(pid, 'SIGSTOP');
+  await pauseProcess(await identify(pid));
   const wasSilent = await isSilent(AbortSignal.timeout(500));
   process.kill(pid, 'SIGCONT');
   t.equal(wasSilent, true);

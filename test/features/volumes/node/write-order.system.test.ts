@@ -4,6 +4,7 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtempSync, readFileSync } from 'node:fs';
 import t, { type Test } from 'tap';
+import { identify, pauseProcess } from '../../../../src/faults/signals.ts';
 import {
   nbdExport,
   SIZE_BYTES_MAX,
@@ -81,7 +82,7 @@ t.test('volumes: a write waits for a write that it overlaps, and for no other', 
   const { other, connect, write, byteAt } = await setUp(t);
   await connect('graph1', 2 * MIB);
   const frozen = other.pid() ?? Number.NaN;
-  process.kill(frozen, 'SIGSTOP');
+  await pauseProcess(await identify(frozen));
   const ended = write('1 0 4k', '2 0 4k', '3 1M 4k');
   await until(() => byteAt(0) !== 0 && byteAt(MIB) === 3, 'the first write and the last');
   t.equal(byteAt(0), 1, 'the second write waits until every copy has the first');

@@ -7,6 +7,7 @@ import { SANDBOX_IMAGE } from '../../../../../agents/node/pods/common/settings.t
 import type { ContainerRuntime } from '../../../../../agents/node/pods/ports.ts';
 import { ContainerdRuntime } from '../../../../../agents/node/pods/runtime/containerd/containerd-runtime.ts';
 import { createDockerRuntime } from '../../../../../agents/node/pods/runtime/docker/docker-runtime.ts';
+import { identify, pauseProcess } from '../../../../../src/faults/signals.ts';
 import { exists } from '../../../../../src/lib/missing-files.ts';
 import { startContainerd } from '../../../../support/containerd.ts';
 import { startDockerd } from '../../../../support/dockerd.ts';
@@ -87,7 +88,7 @@ for (const daemon of ['machine', 'testing'] as const) {
     };
     // Docker stores one container's last line 2 s late, and is down when the other one exits.
     const daemonPid = await daemonPidOf(dockerd);
-    process.kill(daemonPid, 'SIGSTOP');
+    await pauseProcess(await identify(daemonPid));
     await exit(late)
       .then(() => pause(2_000))
       .finally(() => process.kill(daemonPid, 'SIGCONT'));
