@@ -2,6 +2,7 @@ import { readFile, stat } from 'node:fs/promises';
 import t from 'tap';
 import { parseAllDocuments } from 'yaml';
 import { decideVolume } from '../../agents/cluster/persistent-volumes/volumes.ts';
+import { ROLE_LABEL } from '../../agents/common/node-role.ts';
 import { describeKeptWrites, manifestsOf } from '../../src/cli/describe-lost-writes.ts';
 import { Keyring } from '../../src/encryption/keyring.ts';
 import { atOnce } from '../../src/lib/event-loop/time-budget.ts';
@@ -124,6 +125,49 @@ t.test('lost writes: what the cluster writes by itself is routine', async (t) =>
     );
   }
 });
+
+t.test(
+  'lost writes: a Node that is registered again lacks only what people have set',
+  async (t) => {
+    const KEY = '/core/nodes//node2';
+    const ofAgent = { 'kubernetes.io/hostname': 'node2', 'beta.kubernetes.io/os': 'linux' };
+    const attachment = { 'volumes.kubernetes.io/controller-managed-attach-detach': 'true' };
+    const node = (podCIDR: string, { labels = {}, annotations = {}, spec = {} } = {}) =>
+      putRecord(KEY, {
+        kind: 'Node',
+        metadata: {
+          labels: { ...ofAgent, [ROLE_LABEL]: 'replica', ...labels },
+          annotations: { ...attachment, 'csi.volume.kubernetes.io/nodeid': '{}', ...annotations },
+        },
+        spec: { podCIDR, podCIDRs: [podCIDR], ...spec },
+      });
+    const removal: Operation = { op: 'delete', key: KEY };
+    const registration = putRecord(KEY, {
+      kind: 'Node',
+      metadata: { labels: ofAgent, annotations: attachment },
+    });
+    const both = [node('10.244.1.0/24')];
+    for (const [stage, current] of Object.entries({
+      'not registered yet': [removal],
+      'without a pod range and a role': [removal, registration],
+      'with another pod range': [removal, node('10.244.2.0/24')],
+    })) {
+      const routineAfter = (change: Parameters<typeof node>[1]) =>
+        lostAfter({ both, former: [node('10.244.1.0/24', change)], current }).map(
+          ({ routine }) => routine,
+        );
+      t.strictSame(routineAfter({ annotations: { 'skein.io/stopped-at': 'noon' } }), [true], stage);
+      for (const change of [
+        { labels: { 'topology.kubernetes.io/zone': 'left' } },
+        { annotations: { rack: 'left' } },
+        { spec: { unschedulable: true } },
+      ]) {
+        t.strictSame(routineAfter(change), [false], `${stage}: ${JSON.stringify(change)}`);
+      }
+    }
+    t.strictSame(summary({ former: both }), ['node2 created absent'], 'a node that only it knew');
+  },
+);
 
 t.test('lost writes: the file hides Secrets, and its manifests can be applied', async (t) => {
   const { root, cluster } = await nodeFiles(t, { writes: 0 });

@@ -1,8 +1,10 @@
 /** Decides which writes only the former member had, from its last state and the cluster's. Pure. */
 
 import { isDeepStrictEqual } from 'node:util';
+import { ROLE_LABEL } from '../../../agents/common/node-role.ts';
 import { endsStep, type Steps } from '../../lib/event-loop/time-budget.ts';
 import type { Fork } from '../../membership/return-offer.ts';
+import type { Node } from '../../resources/generated/kinds.ts';
 import { INTERNAL_PREFIX, resourcePrefixOf } from '../../store/keys.ts';
 import type { StoredObject, StoreReader } from '../../store/types.ts';
 
@@ -46,7 +48,20 @@ const ROUTINE_KEYS =
 /** The internal records that an operator's command writes. */
 const OPERATOR_AREAS = /^\/skein\/(api|key-rotation|network|sealing|token-keys|workers)\//;
 const CONTROLLER_LABEL = 'endpoints.kubernetes.io/managed-by';
-const AUTOMATIC_NAME = /^(node\.kubernetes\.io|(volumes\.|copies\.volumes\.)?skein\.io)\//;
+/** The taints and annotations of a Node that its agents and the controllers write. */
+const AUTOMATIC_PREFIXES = [
+  'node.kubernetes.io/',
+  'alpha.kubernetes.io/',
+  'volumes.kubernetes.io/',
+  'csi.volume.kubernetes.io/',
+  'skein.io/',
+  'volumes.skein.io/',
+  'copies.volumes.skein.io/',
+];
+/** The labels that every node gives to its own Node. */
+const AGENT_LABEL = /^(beta\.)?kubernetes\.io\/(hostname|os|arch)$/;
+/** A Node on which nobody has set anything. */
+const PLAIN_NODE: Manifest = { kind: 'Node' };
 
 /**
  * Returns a revision up to which both histories are certainly equal. `log` has the positions of the
@@ -98,7 +113,10 @@ export function* findLostWrites(
     const isDeleting = mine.metadata?.deletionTimestamp !== undefined;
     if (isDeleting && now === undefined) continue;
     const isNew = object.createRevision > common;
-    const isAlike = now !== undefined && saysTheSame(mine, now.glance() as Manifest);
+    // A node that joins again loses its Node, and may not have registered the new Node yet.
+    const ifAbsent = mine.kind === 'Node' && !isNew ? PLAIN_NODE : undefined;
+    const theirs = now === undefined ? ifAbsent : (now.glance() as Manifest);
+    const isAlike = theirs !== undefined && saysTheSame(mine, theirs);
     lost.push({
       key,
       change: isDeleting ? 'deleted' : isNew ? 'created' : 'changed',
@@ -134,16 +152,24 @@ const saysTheSame = (one: Manifest, other: Manifest): boolean =>
 function essenceOf(object: Manifest): object {
   const { status: _, metadata, ...rest } = object;
   const { labels, annotations = {}, finalizers, deletionTimestamp } = metadata ?? {};
-  const kept = { labels, finalizers, isDeleting: deletionTimestamp !== undefined };
-  if (object.kind !== 'Node') return { ...rest, ...kept, annotations };
-  // Each side has tainted the other's Node, and each agent annotates its own.
-  const { spec } = rest as { readonly spec?: { readonly taints?: readonly { key: string }[] } };
+  const kept = { finalizers, isDeleting: deletionTimestamp !== undefined };
+  if (object.kind !== 'Node') return { ...rest, ...kept, labels, annotations };
+  // Each side has tainted the other's Node, and each agent annotates its own. A node that joins
+  // again gets a new Node, to which controllers later add a role and perhaps another pod range.
+  const { spec = {} } = rest as Pick<Node, 'spec'>;
+  const { podCIDR: _range, podCIDRs: _ranges, taints = [], ...otherSpec } = spec;
   return {
     ...kept,
-    ...spec,
-    taints: (spec?.taints ?? []).filter(({ key }) => !AUTOMATIC_NAME.test(key)),
+    ...otherSpec,
+    taints: taints.filter(({ key }) => !isAutomatic(key)),
+    labels: Object.entries(labels ?? {})
+      .filter(([name]) => name !== ROLE_LABEL && !AGENT_LABEL.test(name))
+      .sort(),
     annotations: Object.entries(annotations)
-      .filter(([name]) => !AUTOMATIC_NAME.test(name))
+      .filter(([name]) => !isAutomatic(name))
       .sort(),
   };
 }
+
+const isAutomatic = (name: string): boolean =>
+  AUTOMATIC_PREFIXES.some((prefix) => name.startsWith(prefix));
