@@ -2,6 +2,7 @@
 
 import { mkdir, readFile, writeFile } from 'node:fs/promises';
 import t from 'tap';
+import { readClusterFile } from '../../src/data-directory/data-dir.ts';
 import { runCommand } from '../../src/lib/linux/command.ts';
 import type { Node } from '../../src/resources/generated/kinds.ts';
 import { TestCluster, waitFor } from './support/cluster.ts';
@@ -29,8 +30,17 @@ const hasReason = (node: string, reason: string, host: string) =>
 const isWell = () =>
   waitFor('three voters, and no fault', async () => {
     const { witnesses } = await cluster.report('node2');
-    return witnesses?.[0]?.voter && (await skein('node2', 'status', '--check')).code === 0;
+    if (!witnesses?.[0]?.voter) throw new Error('the witness does not vote');
+    const { code, stdout, stderr } = await skein('node2', 'status', '--check');
+    if (code !== 0) throw new Error(`${stdout}${stderr}`);
+    return true;
   });
+
+/** Returns the number of the last start of `node` that `host` has saved. */
+async function knownStart(node: string, host: string): Promise<number> {
+  const file = await readClusterFile(`${diskOf(host)}/skein/cluster.json`);
+  return file?.members.find((member) => member.node === node)?.start ?? 0;
+}
 
 /** Copies these folders of a host's disk. Returns the function that puts them back. */
 async function takeImage(host: string, ...folders: string[]): Promise<() => Promise<unknown>> {
@@ -98,8 +108,14 @@ t.test(
 t.test('rollback: an older image is refused however often it starts, and rejoins', async (t) => {
   await cluster.stopHost('node2');
   const putBack = await takeImage('node2', 'skein', 'skein-machine');
+  const imaged = await knownStart('node2', 'node2');
   await cluster.startHost('node2');
   await write('node2', 'after-the-image');
+  // Only a later recorded start shows that the image is old, and node2 serves writes before that.
+  await waitFor(
+    'node1 to know the start',
+    async () => (await knownStart('node2', 'node1')) > imaged,
+  );
   await isWell();
   for (const host of ['witness', 'node1', 'node2']) await cluster.kill(host, true);
   await putBack();
