@@ -276,8 +276,8 @@ function intercept<Port extends object>(
 
 function hasStarted({ pod, containers }: PodRecord): boolean {
   return pod.spec.containers.every(({ name }) => {
-    const kind = containers.get(name)?.phase.kind;
-    return kind === 'running' || kind === 'exited';
+    const phase = containers.get(name)?.phase;
+    return phase?.kind === 'running' ? phase.postStart === undefined : phase?.kind === 'exited';
   });
 }
 

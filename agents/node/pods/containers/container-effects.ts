@@ -12,6 +12,7 @@ import type { Effects } from '../state/step.ts';
 import { unknownExit } from './container-state.ts';
 import { endRun, exitOf, SIGKILL_EXIT_CODE } from './exits.ts';
 import type { HookTarget } from './hooks.ts';
+import { runPostStart } from './post-start.ts';
 import { shouldRestart } from './restart-policy.ts';
 import { startContainer } from './start-container.ts';
 import { runPreStop, stopContainer } from './stop-container.ts';
@@ -48,6 +49,17 @@ export const CONTAINER_EFFECTS: Effects<ContainerAction, PodScope> = {
       (stopped) => startContainer(services, request, { stopped, terminating }),
       (outcome) => ({ kind: 'start-finished', name, restartCount, outcome }),
       () => ({ kind: 'start-finished', name, restartCount, outcome: { kind: 'cancelled' } }),
+    );
+  },
+
+  'post-start'({ name, id, restartCount }, { services, context, record, terminating }) {
+    const target = hookTarget(record, { name, id });
+    if (target === undefined) return;
+    const run = { ...target, restartCount };
+    context.pipe(
+      (stopped) => runPostStart(services, run, AbortSignal.any([stopped, terminating])),
+      (result) => ({ kind: 'post-start-finished', name, id, result }),
+      () => ({ kind: 'post-start-finished', name, id, result: 'failed' }),
     );
   },
 

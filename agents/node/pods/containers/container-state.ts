@@ -62,6 +62,21 @@ export function isReady({ phase }: ContainerRecord): boolean {
   return phase.kind === 'stopping' && phase.ready;
 }
 
+/**
+ * The container as users see it. In Kubernetes a container is not running until its postStart hook
+ * has passed, so until then it is shown as it was during its start.
+ */
+export function asReported(container: ContainerRecord): ContainerRecord {
+  const { phase, restartCount } = container;
+  if (phase.kind !== 'running' || phase.postStart === undefined) return container;
+  return {
+    ...container,
+    phase: { kind: 'starting' },
+    everCreated: restartCount > 0,
+    restartCount: Math.max(0, restartCount - 1),
+  };
+}
+
 /** True from the start of a container until its exit. */
 export function isAlive({ phase }: ContainerRecord): boolean {
   return phase.kind !== 'waiting' && phase.kind !== 'exited';

@@ -2,7 +2,7 @@
 
 import { backoffMs } from '../../../../src/lib/backoff.ts';
 import { unreachable } from '../../../../src/lib/invariant.ts';
-import type { LinuxContainerUser } from '../../../common/kinds.ts';
+import type { LinuxContainerUser, Pod } from '../../../common/kinds.ts';
 import { namesContainer } from '../common/container-statuses.ts';
 import { containerSpec, graceSecondsOf } from '../common/pod-spec.ts';
 import type { ContainerLimits } from '../ports.ts';
@@ -11,6 +11,7 @@ import type {
   ContainerMessage,
   ContainerRecord,
   ProbeUpdate,
+  RunningPhase,
 } from '../state/containers.ts';
 import { type ContainersStep, initDone, updateContainer } from './container-state.ts';
 import { adoptedLimits, RESIZE_RETRY_MS } from './resize.ts';
@@ -39,6 +40,8 @@ type Run = {
   /** Default false. */
   readonly hasRecursiveMounts?: boolean;
   readonly user?: LinuxContainerUser | undefined;
+  /** The run has a postStart hook that has not passed yet. Default false. */
+  readonly isPostStartDue?: boolean;
 };
 
 type Message<Kind> = Extract<ContainerMessage, { kind: Kind }>;
@@ -60,6 +63,10 @@ export function reduceContainers(step: ContainersStep, message: ContainerMessage
       break;
     case 'resize-finished':
       if (phase.kind === 'running' && phase.id === message.id) onResizeFinished(step, message);
+      break;
+    case 'post-start-finished':
+      if (phase.kind !== 'running' || phase.id !== message.id) break;
+      onPostStartFinished(step, phase, message);
       break;
     case 'pre-stop-finished':
       if (phase.kind !== 'running' || phase.id !== message.id) break;
@@ -102,7 +109,7 @@ export function adoptContainers(step: ContainersStep, found: readonly AdoptedCon
     setRunning(step, name, run);
     // Keep the probe results from the pod's status until the probes run again: adoption must not
     // make a pod unready.
-    if (status === undefined) continue;
+    if (status === undefined || run.isPostStartDue) continue;
     const { started = false } = status;
     // A container that was frozen by a fault (held down) is reported as not ready. Without a
     // readiness probe nothing would make it ready again, so treat it as ready once started.
@@ -149,15 +156,12 @@ function onStartFinished(
   if (round && isCreated && role !== 'ephemeral')
     step.update({ round: { ...round, hasRun: true } });
   switch (outcome.kind) {
-    case 'running':
-      setRunning(step, name, { ...outcome, restartCount });
+    case 'running': {
+      const hook = containerSpec(step.record.pod, name)?.lifecycle?.postStart;
+      setRunning(step, name, { ...outcome, restartCount, isPostStartDue: hook !== undefined });
       claimEarlyExit(step, { name, id: outcome.id });
-      if (outcome.hookFailure === undefined) break;
-      beginStop(step, name, {
-        graceMs: graceSecondsOf(step.record.pod) * 1000,
-        reason: 'post-start',
-      });
       break;
+    }
     case 'cancelled':
     case 'sandbox-lost':
       wait('ContainerCreating', '', 0);
@@ -179,6 +183,30 @@ function onStartFinished(
       break;
     default:
       unreachable(outcome);
+  }
+}
+
+function onPostStartFinished(
+  step: ContainersStep,
+  { postStart, ...phase }: RunningPhase,
+  { name, result }: Message<'post-start-finished'>,
+): void {
+  // After a stop that has failed, the container is running again, but only until the next stop.
+  if (postStart === undefined) return;
+  const { pod } = step.record;
+  switch (result) {
+    case 'passed':
+      updateContainer(step, name, { phase: { ...phase, ...unprobed(pod, name) } });
+      break;
+    case 'failed':
+      beginStop(step, name, { graceMs: graceSecondsOf(pod) * 1000, reason: 'post-start' });
+      break;
+    case 'interrupted':
+      // A terminating pod runs no hook that is due, but a pod whose shutdown is cancelled does.
+      updateContainer(step, name, { phase: { ...phase, postStart: 'due' } });
+      break;
+    default:
+      unreachable(result);
   }
 }
 
@@ -248,11 +276,11 @@ function onProbeUpdated(step: ContainersStep, name: string, update: ProbeUpdate)
 
 function setRunning(step: ContainersStep, name: string, run: Run): void {
   const { id, startedAtMs, restartCount, imageId, hash, hasRecursiveMounts = false } = run;
-  const spec = containerSpec(step.record.pod, name);
-  const started = spec?.startupProbe === undefined;
-  const ready = started && spec?.readinessProbe === undefined;
+  const progress = run.isPostStartDue
+    ? ({ postStart: 'due', started: false, ready: false } as const)
+    : unprobed(step.record.pod, name);
   updateContainer(step, name, {
-    phase: { kind: 'running', id, startedAtMs, started, ready },
+    phase: { kind: 'running', id, startedAtMs, ...progress },
     restartCount,
     imageId,
     hash,
@@ -261,6 +289,13 @@ function setRunning(step: ContainersStep, name: string, run: Run): void {
     everCreated: true,
     pullFailures: 0,
   });
+}
+
+/** The state of a running container before any of its probes has passed. */
+function unprobed(pod: Pod, name: string): Pick<RunningPhase, 'started' | 'ready'> {
+  const spec = containerSpec(pod, name);
+  const started = spec?.startupProbe === undefined;
+  return { started, ready: started && spec?.readinessProbe === undefined };
 }
 
 function setExited(step: ContainersStep, name: string, exit: ContainerExit): void {

@@ -1,11 +1,11 @@
-/** Starts one container of a pod: image, checks, environment, mounts, create, start, postStart. */
+/** Starts one container of a pod: image, checks, environment, mounts, create and start. */
 
 import { hasCode, messageOf } from '../../../../src/lib/errors.ts';
 import type { Pod } from '../../../common/kinds.ts';
 import { withPatience, withTimeout } from '../common/deadlines.ts';
 import { type EventText, podSubject } from '../common/events.ts';
 import { LABEL } from '../common/labels.ts';
-import { type AnyContainer, hashOf, podLabel, targetOf } from '../common/pod-spec.ts';
+import { type AnyContainer, hashOf, targetOf } from '../common/pod-spec.ts';
 import { fieldsOf } from '../common/settings.ts';
 import type { PodServices } from '../deps.ts';
 import { imageFor } from '../images/image-for.ts';
@@ -31,7 +31,7 @@ import { containerRequest } from './container-request.ts';
 import { buildEnv } from './env.ts';
 import { readEnvFiles } from './env-files.ts';
 import { exitOf, terminationMount } from './exits.ts';
-import { runHook } from './hooks.ts';
+import { markPostStartDue } from './post-start.ts';
 import {
   capabilityGaps,
   hugePageGaps,
@@ -89,6 +89,7 @@ export async function startContainer(
     const { image } = got;
     await setUpImageVolumes(services, request, signal);
     const body = await prepare(services, request, { image, recordEvent, signal });
+    await markPostStartDue(services.settings, request);
     return await run(services, request, { body, image, recordEvent, signal, stopped });
   } catch (error) {
     if (error instanceof WaitingError) return error.outcome;
@@ -329,7 +330,7 @@ async function run(
   const user = await withTimeout('inspect', call, (inner) => runtime.processUser(id, inner)).catch(
     () => undefined,
   );
-  const running = {
+  return {
     kind: 'running',
     id,
     startedAtMs,
@@ -337,27 +338,7 @@ async function run(
     hash: hashOf(spec),
     hasRecursiveMounts,
     user,
-  } as const;
-  const hook = spec.lifecycle?.postStart;
-  if (hook === undefined) return running;
-  const result = await runHook(
-    services,
-    { pod, spec, id, podIPs: request.podIPs },
-    hook,
-    signal,
-  ).catch(
-    // The pod is terminating: report the container as running, so that it is stopped.
-    () => ({ kind: 'passed' as const }),
-  );
-  if (result.kind === 'passed') return running;
-  const problem = result.message;
-  services.log.info(
-    { pod: podLabel(pod), container: spec.name, problem },
-    'a postStart hook failed',
-  );
-  // As upstream, the event omits the hook's output, which may contain secrets.
-  recordEvent({ type: 'Warning', reason: 'FailedPostStartHook', message: 'PostStartHook failed' });
-  return { ...running, hookFailure: result.message };
+  };
 }
 
 /** Why a container has not started. `info` is undefined if the container is gone. */

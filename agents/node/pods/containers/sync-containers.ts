@@ -165,12 +165,9 @@ function syncWaiting(step: ContainersStep, container: ContainerRecord, phase: Wa
   }
 }
 
-function syncRunning(
-  step: ContainersStep,
-  container: ContainerRecord,
-  { id, retryStopAtMs }: RunningPhase,
-): void {
-  const { name, role, hash } = container;
+function syncRunning(step: ContainersStep, container: ContainerRecord, phase: RunningPhase): void {
+  const { name, role, hash, restartCount } = container;
+  const { id, retryStopAtMs, postStart } = phase;
   if (retryStopAtMs !== undefined) {
     if (step.isDue(retryStopAtMs)) beginStop(step, name, { graceMs: 0, reason: 'retry' });
     return;
@@ -181,6 +178,10 @@ function syncRunning(
   if (hashOf(spec) !== hash) {
     beginStop(step, name, { graceMs, reason: 'definition-changed' });
     return;
+  }
+  if (postStart === 'due') {
+    updateContainer(step, name, { phase: { ...phase, postStart: 'in-progress' } });
+    step.emit({ kind: 'post-start', name, id, restartCount });
   }
   syncLimits(step, container, { id, spec });
 }

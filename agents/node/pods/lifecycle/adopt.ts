@@ -7,6 +7,7 @@ import { withTimeout } from '../common/deadlines.ts';
 import { LABEL, ownedBy } from '../common/labels.ts';
 import { containerSpec } from '../common/pod-spec.ts';
 import { exitOf, FOUND_DEAD } from '../containers/exits.ts';
+import { isPostStartDue } from '../containers/post-start.ts';
 import type { AdoptedContainer } from '../containers/reduce-containers.ts';
 import type { PodServices } from '../deps.ts';
 import { imageIdOf } from '../images/images.ts';
@@ -47,7 +48,8 @@ export async function inspectPod(
   const statuses = [...containerStatuses, ...initContainerStatuses];
   for (const [name, list] of runs) {
     const [latest, previous] = list.toReversed();
-    if (latest === undefined || containerSpec(pod, name) === undefined) continue;
+    const spec = containerSpec(pod, name);
+    if (latest === undefined || spec === undefined) continue;
     const readExit = async (info: ContainerInspection) => {
       const exit = await exitOf(services, pod, { name, info }, signal);
       const wasDead = info.wasFoundDead ?? wasFoundDead(info, sandboxes, statuses);
@@ -70,7 +72,8 @@ export async function inspectPod(
     const user = status?.user?.linux ?? (exit ? undefined : await readUser());
     const run = { id, startedAtMs, restartCount, imageId, hash, hasRecursiveMounts, user };
     const round = Number(latest.labels[LABEL.round] ?? 0);
-    containers.push({ ...run, name, limits, last, exit, round });
+    const isDue = await isPostStartDue(services.settings, { pod, spec, restartCount });
+    containers.push({ ...run, name, limits, last, exit, round, isPostStartDue: isDue });
   }
   return { sandbox, containers };
 }

@@ -43,7 +43,7 @@ export class Prober {
     this.#count = services.metrics.prober(context.signal);
   }
 
-  /** Starts probing newly running containers and stops probing all others. */
+  /** Starts probing containers that run and have no postStart hook left, and stops probing all others. */
   sync(record: PodRecord): void {
     for (const { name, phase } of record.containers.values()) {
       const tracked = this.#tracked.get(name);
@@ -56,7 +56,7 @@ export class Prober {
         if (tracked) this.#stopProbes(name);
         continue;
       }
-      if (tracked?.id === phase.id) continue;
+      if (tracked?.id === phase.id || phase.postStart !== undefined) continue;
       const spec = containerSpec(record.pod, name);
       if (spec === undefined) continue;
       this.#stopProbes(name);

@@ -27,15 +27,17 @@ export type ContainerPhase =
       readonly sinceMs: number;
       readonly notBeforeMs: number;
     }
-  /** The image pull, create, start or postStart hook is in progress. */
+  /** The image pull, the creation or the start is in progress. */
   | { readonly kind: 'starting' }
   | {
       readonly kind: 'running';
       readonly id: string;
       readonly startedAtMs: number;
-      /** The startup probe has passed, or there is none. */
+      /** The postStart hook and the startup probe have passed, as far as the container has them. */
       readonly started: boolean;
       readonly ready: boolean;
+      /** Set until the postStart hook has passed. Until then the status shows no running container. */
+      readonly postStart?: 'due' | 'in-progress';
       /** The time to retry a failed stop. */
       readonly retryStopAtMs?: number;
       /** A sidecar runs its preStop hook when the pod starts terminating, but is stopped last. */
@@ -139,6 +141,7 @@ export type ContainerAction =
   | (RunRef & { readonly kind: 'resize-container'; readonly limits: ContainerLimits })
   /** Gives the pod's cgroup the limits of the pod's spec. */
   | { readonly kind: 'resize-pod' }
+  | (RunRef & { readonly kind: 'post-start'; readonly restartCount: number })
   /** Runs the preStop hook of a sidecar that is stopped later. */
   | (RunRef & { readonly kind: 'pre-stop'; readonly graceMs: number })
   | (RunRef & StopOptions & { readonly kind: 'stop-container' })
@@ -161,8 +164,6 @@ export type StartOutcome =
       /** Default false. */
       readonly hasRecursiveMounts?: boolean;
       readonly user?: LinuxContainerUser | undefined;
-      /** Set if the postStart hook failed: the container must be stopped. */
-      readonly hookFailure?: string;
     }
   /** Not started; retried later, with this waiting reason. */
   | {
@@ -176,6 +177,9 @@ export type StartOutcome =
   | { readonly kind: 'sandbox-lost' }
   /** Created, but its process could not be run. */
   | { readonly kind: 'exited'; readonly exit: ContainerExit; readonly imageId: string };
+
+/** `interrupted`: the hook was ended by the pod's termination or by a shutdown of the node. */
+export type PostStartResult = 'passed' | 'failed' | 'interrupted';
 
 export type ProbeKind = 'startup' | 'liveness' | 'readiness';
 
@@ -209,6 +213,7 @@ export type ContainerMessage =
       readonly limits: ContainerLimits;
       readonly failure?: string;
     })
+  | (RunRef & { readonly kind: 'post-start-finished'; readonly result: PostStartResult })
   | (RunRef & { readonly kind: 'pre-stop-finished' })
   | (RunRef & { readonly kind: 'stop-failed'; readonly failure: string })
   | { readonly kind: 'container-exited'; readonly name: string; readonly exit: ContainerExit }

@@ -34,8 +34,10 @@ export type EffectScope<Services> = {
   /** The record that `reduce` returned with the action. */
   readonly record: PodRecord;
   /**
-   * Aborts when the pod starts terminating. That cancels mounts, pulls and the preparation of starts,
-   * but not a call to the runtime that already starts a sandbox or a container.
+   * Aborts when the pod starts terminating, or a shutdown of the node is announced. That cancels
+   * mounts, pulls, the preparation of starts and postStart hooks, but not a call to the runtime that
+   * already starts a sandbox or a container. If the shutdown is cancelled, the pod goes on, so its
+   * rules must repeat the cancelled work.
    */
   readonly terminating: AbortSignal;
 };

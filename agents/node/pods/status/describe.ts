@@ -3,6 +3,7 @@
 import type { Pod } from '../../../common/kinds.ts';
 import { containerStatusesOf, runtimeIdOf } from '../common/container-statuses.ts';
 import { containersOf } from '../common/pod-spec.ts';
+import { asReported } from '../containers/container-state.ts';
 import type { ContainerRecord } from '../state/containers.ts';
 import type { ContainerDescription, PodDescription } from '../state/protocol.ts';
 import type { PodRecord } from '../state/record.ts';
@@ -14,9 +15,9 @@ export function describePod(record: PodRecord, hostIPs: readonly string[]): PodD
   const own = sandbox.kind === 'ready' ? sandbox.ips : [];
   const described: Record<string, ContainerDescription> = {};
   const isRejected = record.lifecycle.kind === 'finished' && record.lifecycle.rejected;
-  for (const [name, container] of containers) {
+  for (const container of containers.values().map(asReported)) {
     const waiting = isRejected ? undefined : stateOf(record, container).waiting?.reason;
-    described[name] = describeContainer(container, waiting);
+    described[container.name] = describeContainer(container, waiting);
   }
   const sandboxId = sandbox.kind === 'ready' ? sandbox.id : undefined;
   return { pod, podIPs: pod.spec.hostNetwork ? hostIPs : own, sandboxId, containers: described };

@@ -13,7 +13,7 @@ import type {
 import { REJECTED_PREFIX } from '../../../common/rejected-pods.ts';
 import { type AnyContainer, containersOf } from '../common/pod-spec.ts';
 import { isStatic } from '../common/static-pods.ts';
-import { isReady } from '../containers/container-state.ts';
+import { asReported, isReady } from '../containers/container-state.ts';
 import { podResourcesOf } from '../containers/pod-resize.ts';
 import { actualResources } from '../containers/resize.ts';
 import { isRestartingAll } from '../containers/restart-all.ts';
@@ -124,10 +124,12 @@ export function phaseOf(record: PodRecord): PodPhaseName {
   }
   if (!record.initialized || isRestartingAll(record)) return 'Pending';
   // A container that ran once and waits for its next run leaves the pod Running.
-  const waiting = mains.some(
-    ({ phase, everCreated }) =>
-      (phase.kind === 'waiting' || phase.kind === 'starting') && !everCreated,
-  );
+  const waiting = mains
+    .map(asReported)
+    .some(
+      ({ phase, everCreated }) =>
+        (phase.kind === 'waiting' || phase.kind === 'starting') && !everCreated,
+    );
   return waiting ? 'Pending' : 'Running';
 }
 
@@ -145,7 +147,7 @@ function containerStatuses(record: PodRecord, healthOf: HealthOf | undefined): P
     const list = role === 'main' ? main : role === 'ephemeral' ? ephemeral : init;
     const health = (role === 'main' && healthOf?.(spec.name)) || [];
     list.push({
-      ...containerStatus(record, container, spec),
+      ...containerStatus(record, asReported(container), spec),
       ...(health.length > 0 && { allocatedResourcesStatus: health }),
     });
   }
