@@ -20,7 +20,7 @@ import {
 } from './containers/runtime-events.ts';
 import {
   onContainerSourcesChanged,
-  resetChangedBackoffs,
+  onContainerSpecsChanged,
   resetInitContainers,
   skipStartBackoff,
   syncContainers,
@@ -179,7 +179,7 @@ function apply(step: PodStep, message: RecordMessage): void {
         onResizeAllocated(step, pod.spec);
         onVolumeSourcesChanged(step);
       }
-      resetChangedBackoffs(step, pod);
+      onContainerSpecsChanged(step, pod);
       addContainers(step);
       onPodUpdated(step);
       if (downwardMetadata(pod) !== downwardMetadata(message.pod)) onObjectsChanged(step);

@@ -6,6 +6,7 @@
 
 import { type AnyContainer, type ContainerRole, containersOf, hashOf } from '../common/pod-spec.ts';
 import type {
+  Backoffs,
   ContainerAction,
   ContainerExit,
   ContainerPhase,
@@ -15,7 +16,7 @@ import type { PodRecord } from '../state/record.ts';
 import type { Step } from '../state/step.ts';
 
 export type ContainersStep = Step<
-  'containers' | 'initialized' | 'earlyExits' | 'podResize' | 'round',
+  'containers' | 'initialized' | 'earlyExits' | 'podResize' | 'round' | 'pullBackoffs',
   ContainerAction
 >;
 
@@ -41,17 +42,18 @@ export function updateContainer(
 
 /** Moves backoffs and deadlines along with a step of the wall clock. Past events keep their time. */
 export function shiftContainerTimes(step: ContainersStep, byMs: number): void {
-  const { podResize } = step.record;
+  const { podResize, pullBackoffs } = step.record;
+  if (pullBackoffs) step.update({ pullBackoffs: shiftBackoffs(pullBackoffs, byMs) });
   if (podResize?.kind === 'failed') {
     step.update({ podResize: { ...podResize, notBeforeMs: podResize.notBeforeMs + byMs } });
   }
-  for (const { name, phase, resize, backoff } of step.record.containers.values()) {
+  for (const { name, phase, resize, crashBackoffs } of step.record.containers.values()) {
     updateContainer(step, name, {
       phase: shiftPhase(phase, byMs),
       ...(resize?.kind === 'failed' && {
         resize: { ...resize, notBeforeMs: resize.notBeforeMs + byMs },
       }),
-      ...(backoff && { backoff: { ...backoff, setAtMs: backoff.setAtMs + byMs } }),
+      ...(crashBackoffs && { crashBackoffs: shiftBackoffs(crashBackoffs, byMs) }),
     });
   }
 }
@@ -118,8 +120,11 @@ function newContainer(spec: AnyContainer, role: ContainerRole, nowMs: number): C
     everCreated: false,
     imageId: '',
     hash: hashOf(spec),
-    pullFailures: 0,
   };
+}
+
+function shiftBackoffs(backoffs: Backoffs, byMs: number): Backoffs {
+  return new Map([...backoffs].map(([key, one]) => [key, { ...one, setAtMs: one.setAtMs + byMs }]));
 }
 
 function shiftPhase(phase: ContainerPhase, byMs: number): ContainerPhase {

@@ -1,6 +1,5 @@
 /** Applies the results of container effects, probes and adoption to the record. Pure. */
 
-import { backoffMs } from '../../../../src/lib/backoff.ts';
 import { unreachable } from '../../../../src/lib/invariant.ts';
 import type { LinuxContainerUser, Pod } from '../../../common/kinds.ts';
 import { namesContainer } from '../common/container-statuses.ts';
@@ -13,6 +12,7 @@ import type {
   ProbeUpdate,
   RunningPhase,
 } from '../state/containers.ts';
+import { countFailedPull } from './backoffs.ts';
 import { type ContainersStep, initDone, updateContainer } from './container-state.ts';
 import { adoptedLimits, RESIZE_RETRY_MS } from './resize.ts';
 import { awaitTurn, isRestartingAll, RESTARTING_ALL } from './restart-all.ts';
@@ -46,7 +46,6 @@ type Run = {
 
 type Message<Kind> = Extract<ContainerMessage, { kind: Kind }>;
 
-const PULL_BACKOFF = { initialMs: 10_000, maxMs: 300_000 };
 const CREATE_RETRY_MS = 10_000;
 const STOP_RETRY_MS = 2_000;
 /** Bounds `earlyExits`: failed starts leave entries there that no later start claims. */
@@ -140,7 +139,7 @@ function adoptRound(step: ContainersStep, found: readonly AdoptedContainer[]): v
 
 function onStartFinished(
   step: ContainersStep,
-  { name, role, pullFailures }: ContainerRecord,
+  { name, role }: ContainerRecord,
   { outcome, restartCount }: Message<'start-finished'>,
 ): void {
   const { nowMs } = step;
@@ -166,13 +165,15 @@ function onStartFinished(
     case 'sandbox-lost':
       wait('ContainerCreating', '', 0);
       break;
-    case 'pull-failed':
-      wait('ErrImagePull', outcome.message, backoffMs(pullFailures, PULL_BACKOFF));
-      updateContainer(step, name, {
-        pullFailures: pullFailures + 1,
-        volumeImage: outcome.volumeImage,
-      });
+    case 'pull-failed': {
+      const { image, volumeImage, message } = outcome;
+      const retryMs = countFailedPull(step, image) - nowMs;
+      // The container may have got another image during the pull.
+      const isWanted = image === (volumeImage ?? containerSpec(step.record.pod, name)?.image);
+      wait('ErrImagePull', message, isWanted ? retryMs : 0);
+      updateContainer(step, name, { volumeImage });
       break;
+    }
     case 'waits':
       wait(outcome.reason, outcome.message, CREATE_RETRY_MS);
       updateContainer(step, name, { volumeImage: outcome.volumeImage });
@@ -287,7 +288,6 @@ function setRunning(step: ContainersStep, name: string, run: Run): void {
     hasRecursiveMounts,
     user: run.user,
     everCreated: true,
-    pullFailures: 0,
   });
 }
 

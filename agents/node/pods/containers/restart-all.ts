@@ -10,6 +10,7 @@
 import { containerSpec } from '../common/pod-spec.ts';
 import type { ContainerExit, ContainerRecord } from '../state/containers.ts';
 import type { PodRecord } from '../state/record.ts';
+import { crashBackoffOf, setCrashBackoff } from './backoffs.ts';
 import { type ContainersStep, isAlive, updateContainer } from './container-state.ts';
 import { actionOn, decideRestart, waitInBackoff } from './restart-policy.ts';
 import { killAtOnce } from './termination.ts';
@@ -55,10 +56,15 @@ export function syncRestartAll(step: ContainersStep): boolean {
   const { record, nowMs } = step;
   const { container, exit } = trigger;
   // The back-off of the container that triggered the restart delays all containers.
-  const next = decideRestart(exit, container.backoff, nowMs, record.restartBackoff);
+  const next = decideRestart(
+    exit,
+    crashBackoffOf(record, container.name),
+    nowMs,
+    record.restartBackoff,
+  );
   for (const one of all) awaitTurn(step, one, next.kind === 'wait' ? next.untilMs : 0);
   if (next.kind === 'wait') waitInBackoff(step, container.name, { ...next, exit });
-  else updateContainer(step, container.name, { backoff: next.backoff });
+  else setCrashBackoff(step, container.name, next.backoff);
   step.update({
     round: { count: (record.round?.count ?? 0) + 1, hasRun: false },
     initialized: false,

@@ -7,7 +7,7 @@ import { backoffMs } from '../../../../src/lib/backoff.ts';
 import type { ContainerRestartRule } from '../../../common/kinds.ts';
 import { type AnyContainer, containerSpec, podLabel } from '../common/pod-spec.ts';
 import type { RestartBackoffOptions } from '../common/settings.ts';
-import type { ContainerExit, ContainerRecord, RestartBackoff } from '../state/containers.ts';
+import type { Backoff, ContainerExit, ContainerRecord } from '../state/containers.ts';
 import type { PodRecord } from '../state/record.ts';
 import { type ContainersStep, updateContainer } from './container-state.ts';
 
@@ -23,13 +23,13 @@ export function restartBackoffUpTo(maxMs: number): RestartBackoffOptions {
 
 /** `start` carries the backoff for the next exit. */
 export type RestartDecision =
-  | { readonly kind: 'start'; readonly backoff: RestartBackoff }
+  | { readonly kind: 'start'; readonly backoff: Backoff }
   | { readonly kind: 'wait'; readonly untilMs: number; readonly delayMs: number };
 
 /** Whether the backoff allows a restart at `nowMs`. */
 export function decideRestart(
   exit: ContainerExit,
-  backoff: RestartBackoff | undefined,
+  backoff: Backoff | undefined,
   nowMs: number,
   options: RestartBackoffOptions,
 ): RestartDecision {

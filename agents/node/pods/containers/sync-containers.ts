@@ -3,20 +3,20 @@
  * computePodActions. Pure.
  */
 
-import { isDeepStrictEqual } from 'node:util';
 import { unreachable } from '../../../../src/lib/invariant.ts';
 import { canonicalName } from '../../../../src/resources/core/pod/image-name.ts';
 import type { Pod } from '../../../common/kinds.ts';
-import { containerSpec, graceSecondsOf, hashOf } from '../common/pod-spec.ts';
+import { containerSpec, containersOf, graceSecondsOf, hashOf } from '../common/pod-spec.ts';
 import { limitsOf } from '../common/resources.ts';
 import type {
+  Backoff,
   ContainerExit,
   ContainerPhase,
   ContainerRecord,
-  RestartBackoff,
   RunningPhase,
 } from '../state/containers.ts';
 import type { PodRecord } from '../state/record.ts';
+import { crashBackoffOf, crashKeyOf, setCrashBackoff } from './backoffs.ts';
 import { blocksInitialization, type ContainersStep, updateContainer } from './container-state.ts';
 import { syncPodResize } from './pod-resize.ts';
 import { syncLimits } from './resize.ts';
@@ -80,27 +80,20 @@ export function onContainerSourcesChanged(step: ContainersStep, images: readonly
 }
 
 /**
- * Forgets the backoff of each container whose image or resources differ from those in `before`. The
- * kubelet counts crashes separately for each image and resources, and failed pulls for each image.
- * Unlike the kubelet, Skein does not resume an earlier count when a change is undone.
+ * Adapts the wait of each container whose image or resources differ from those in `before`. A new
+ * image is tried at once even if its pull has failed before, because the node may have it by now.
  */
-export function resetChangedBackoffs(step: ContainersStep, before: Pod): void {
-  for (const { name, phase } of step.record.containers.values()) {
-    const [old, spec] = [containerSpec(before, name), containerSpec(step.record.pod, name)];
-    const hasNewImage = old?.image !== spec?.image;
-    if (!hasNewImage && isDeepStrictEqual(old?.resources ?? {}, spec?.resources ?? {})) continue;
-    updateContainer(step, name, { backoff: undefined, ...(hasNewImage && { pullFailures: 0 }) });
-    if (phase.kind !== 'waiting') continue;
+export function onContainerSpecsChanged(step: ContainersStep, before: Pod): void {
+  const oldSpecs = new Map(containersOf(before).map(({ spec }) => [spec.name, spec]));
+  for (const { spec } of containersOf(step.record.pod)) {
+    const { name } = spec;
+    const { phase, last } = step.record.containers.get(name) ?? {};
+    if (phase?.kind !== 'waiting') continue;
+    const old = oldSpecs.get(name);
     if (phase.reason === 'CrashLoopBackOff') {
-      // If this container's exit has restarted all containers, the others wait until the same time.
-      const { containers, round } = step.record;
-      skipStartBackoff(step, (_, other) => {
-        const its = containers.get(other)?.phase;
-        const isShared = its?.kind === 'waiting' && its.notBeforeMs === phase.notBeforeMs;
-        return other === name || (round !== undefined && isShared);
-      });
-    } else if (hasNewImage && phase.reason !== RESTARTING_ALL) {
-      skipStartBackoff(step, (_, other) => other === name);
+      if (last && crashKeyOf(old) !== crashKeyOf(spec)) redecideWait(step, name, { phase, last });
+    } else if (old?.image !== spec.image && phase.reason !== RESTARTING_ALL) {
+      updateContainer(step, name, { phase: { ...phase, notBeforeMs: 0 } });
     }
   }
 }
@@ -113,6 +106,27 @@ export function skipStartBackoff(
   for (const { name, phase } of step.record.containers.values()) {
     if (phase.kind !== 'waiting' || !matches(phase.reason, name)) continue;
     updateContainer(step, name, { phase: { ...phase, notBeforeMs: 0 } });
+  }
+}
+
+/** Makes a container in CrashLoopBackOff wait as long as the backoff of its new spec says. */
+function redecideWait(
+  step: ContainersStep,
+  name: string,
+  { phase, last }: { readonly phase: WaitingPhase; readonly last: ContainerExit },
+): void {
+  const { record, nowMs } = step;
+  const next = decideRestart(last, crashBackoffOf(record, name), nowMs, record.restartBackoff);
+  if (next.kind === 'wait') waitInBackoff(step, name, { ...next, exit: last });
+  else updateContainer(step, name, { phase: { ...phase, notBeforeMs: 0 } });
+  if (record.round === undefined) return;
+  // If this container's exit has restarted all containers, the others wait until the same time. A
+  // container in CrashLoopBackOff waits for its own exit, although that may give the same time.
+  const notBeforeMs = next.kind === 'wait' ? next.untilMs : 0;
+  for (const { name: other, phase: its } of record.containers.values()) {
+    if (its.kind !== 'waiting' || its.reason === 'CrashLoopBackOff') continue;
+    if (its.notBeforeMs !== phase.notBeforeMs) continue;
+    updateContainer(step, other, { phase: { ...its, notBeforeMs } });
   }
 }
 
@@ -149,12 +163,13 @@ function syncContainer(step: ContainersStep, container: ContainerRecord): void {
 }
 
 function syncWaiting(step: ContainersStep, container: ContainerRecord, phase: WaitingPhase): void {
-  const { name, last, backoff } = container;
+  const { name, last } = container;
   if (step.isDue(phase.notBeforeMs)) {
     // Only a start out of CrashLoopBackOff doubles the delay for the next exit.
     const crash = phase.reason === 'CrashLoopBackOff' ? last : undefined;
+    const backoff = crashBackoffOf(step.record, name);
     const next = crash && decideRestart(crash, backoff, step.nowMs, step.record.restartBackoff);
-    start(step, container, next?.kind === 'start' ? next.backoff : backoff);
+    start(step, container, next?.kind === 'start' ? next.backoff : undefined);
   } else if (phase.reason === 'ErrImagePull' && step.isDue(phase.sinceMs + PULL_ERROR_SHOWN_MS)) {
     const cause = phase.message ? `: ErrImagePull: ${phase.message}` : '';
     const message = `Back-off pulling image "${imageOf(step, name)}"${cause}`;
@@ -189,7 +204,8 @@ function syncRunning(step: ContainersStep, container: ContainerRecord, phase: Ru
 function syncExited(step: ContainersStep, container: ContainerRecord, exit: ContainerExit): void {
   const { record, nowMs } = step;
   if (!shouldRestart(record, container, exit.exitCode)) return;
-  const next = decideRestart(exit, container.backoff, nowMs, record.restartBackoff);
+  const backoff = crashBackoffOf(record, container.name);
+  const next = decideRestart(exit, backoff, nowMs, record.restartBackoff);
   if (next.kind === 'start') start(step, container, next.backoff);
   else waitInBackoff(step, container.name, { ...next, exit });
 }
@@ -197,7 +213,7 @@ function syncExited(step: ContainersStep, container: ContainerRecord, exit: Cont
 function start(
   step: ContainersStep,
   container: ContainerRecord,
-  backoff: RestartBackoff | undefined,
+  backoff: Backoff | undefined,
 ): void {
   const { name, role, phase } = container;
   const spec = containerSpec(step.record.pod, name);
@@ -205,10 +221,10 @@ function start(
   updateContainer(step, name, {
     phase: { kind: 'starting' },
     ...(phase.kind === 'exited' && { last: phase.exit }),
-    ...(backoff && { backoff }),
     ...(spec && { hash: hashOf(spec), limits: limitsOf(spec, step.record.pod.spec) }),
     resize: undefined,
   });
+  if (backoff) setCrashBackoff(step, name, backoff);
   const restartCount = container.everCreated ? container.restartCount + 1 : 0;
   step.emit({ kind: 'start-container', name, restartCount });
 }

@@ -12,7 +12,7 @@ export type ImageForContainer =
   /** A retry will not help. */
   | { readonly kind: 'waits'; readonly reason: string; readonly message: string }
   /** Retry with backoff. */
-  | { readonly kind: 'pull-failed'; readonly message: string };
+  | { readonly kind: 'pull-failed'; readonly image: string; readonly message: string };
 
 type RecordEvent = (event: EventText) => void;
 
@@ -99,7 +99,7 @@ function reportOutcome(
       const text = `Failed to pull image "${name}": ${message}`;
       recordEvent({ type: 'Warning', reason: 'Failed', message: text });
       recordEvent({ type: 'Warning', reason: 'Failed', message: 'Error: ErrImagePull' });
-      return { kind: 'pull-failed', message };
+      return { kind: 'pull-failed', image: name, message };
     }
   }
 }

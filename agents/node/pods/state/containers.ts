@@ -4,8 +4,11 @@ import type { LinuxContainerUser, PodSpec } from '../../../common/kinds.ts';
 import type { ContainerRole } from '../common/pod-spec.ts';
 import type { ContainerLimits } from '../ports.ts';
 
-/** The delay between the next exit and its restart, and when it was set. */
-export type RestartBackoff = { readonly delayMs: number; readonly setAtMs: number };
+/** The delay before the next restart or pull, and when it was set. */
+export type Backoff = { readonly delayMs: number; readonly setAtMs: number };
+
+/** By key, in the order in which they were set. See `containers/backoffs.ts`. */
+export type Backoffs = ReadonlyMap<string, Backoff>;
 
 /** The terminated state of a run. Times in milliseconds since the epoch, 0 if unknown. */
 export type ContainerExit = {
@@ -101,11 +104,10 @@ export type ContainerRecord = {
   readonly hasRecursiveMounts?: boolean;
   /** The user that the latest run was started as; undefined if unknown. */
   readonly user?: LinuxContainerUser | undefined;
-  readonly backoff?: RestartBackoff | undefined;
+  /** By `crashKeyOf` each version of the spec that was restarted. Default none. */
+  readonly crashBackoffs?: Backoffs;
   /** The image of an image volume, if the last start failed because that image was unavailable. */
   readonly volumeImage?: string | undefined;
-  /** Consecutive failed pulls. */
-  readonly pullFailures: number;
 };
 
 export type RunningPhase = Extract<ContainerPhase, { kind: 'running' }>;
@@ -172,7 +174,12 @@ export type StartOutcome =
       readonly reason: string;
       readonly message: string;
     }
-  | { readonly kind: 'pull-failed'; readonly volumeImage?: string; readonly message: string }
+  | {
+      readonly kind: 'pull-failed';
+      readonly image: string;
+      readonly volumeImage?: string;
+      readonly message: string;
+    }
   /** The sandbox died; the attempt does not count as a restart. */
   | { readonly kind: 'sandbox-lost' }
   /** Created, but its process could not be run. */

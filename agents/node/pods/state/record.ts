@@ -4,7 +4,7 @@ import type { Pod } from '../../../common/kinds.ts';
 import type { RestartBackoffOptions } from '../common/settings.ts';
 import { isStatic } from '../common/static-pods.ts';
 import type { RuntimeName } from '../ports.ts';
-import type { ContainerRecord, PodResize } from './containers.ts';
+import type { Backoffs, ContainerRecord, PodResize } from './containers.ts';
 import type { Lifecycle, ResizePending, Sandbox, Shutdown, Volumes } from './pod.ts';
 
 export type PodRecord = {
@@ -60,6 +60,8 @@ export type PodRecord = {
    * Default: never.
    */
   readonly round?: { readonly count: number; readonly hasRun: boolean };
+  /** By the name of each image whose pull has failed. Default none. */
+  readonly pullBackoffs?: Backoffs;
   readonly podResize?: PodResize | undefined;
 };
 

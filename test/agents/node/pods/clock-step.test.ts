@@ -14,6 +14,7 @@ import {
   running,
   started,
   syncOnce,
+  withBackoff,
   withPhase,
 } from './support/records.ts';
 import { sleeper, world } from './support/world.ts';
@@ -64,7 +65,7 @@ for (const [claim, record, step] of table) {
 
 t.test('clock: an exit time in the future does not extend the backoff', async (t) => {
   const backoff = { delayMs: 10_000, setAtMs: NOW - 20_000 };
-  const record = withPhase(started(), 'main', exited(1, -DAY), { backoff });
+  const record = withBackoff(withPhase(started(), 'main', exited(1, -DAY)), backoff);
   t.match(reduceFrom(record, { kind: 'sync' }), {
     actions: [{ kind: 'back-off' }],
     wakeAtMs: NOW + 10_000,

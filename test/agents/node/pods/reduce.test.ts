@@ -13,7 +13,6 @@ import {
   type Reduction,
   reduce,
 } from '../../../../agents/node/pods/reduce.ts';
-import type { ContainerRecord } from '../../../../agents/node/pods/state/containers.ts';
 import type { Volumes } from '../../../../agents/node/pods/state/pod.ts';
 import type { RecordMessage } from '../../../../agents/node/pods/state/protocol.ts';
 import { runStep } from '../../../../agents/node/pods/state/step.ts';
@@ -257,38 +256,6 @@ t.test('objects-changed: a container that lacked an object or this image starts'
   t.equal(due('ImagePullBackOff'), false);
   t.equal(due('ImagePullBackOff', ['app:1']), true);
   t.equal(due('ImagePullBackOff', ['other:1']), false);
-});
-
-t.test('pod-changed: a new image or new resources end the backoff of a crash', async (t) => {
-  const main = { name: 'main', image: 'app:1' };
-  const crash = (id: string) => [hasStarted('main', id), hasExited(1, 'main', id)];
-  const changeTo = (container: typeof main) => {
-    const after = podAfter([SYNC, MOUNTED, CREATED, ...crash('c1'), ...crash('c2')]);
-    t.match(after.last().record.containers.get('main')?.phase, { reason: 'CrashLoopBackOff' });
-    const actions = after.send({ kind: 'pod-changed', pod: pod({ containers: [container] }) });
-    const delayMs = after.last().record.containers.get('main')?.backoff?.delayMs;
-    return { starts: actions.includes('start-container main'), delayMs };
-  };
-  const larger = { ...main, resources: { limits: { memory: '1Gi' } } };
-  t.same(changeTo(main), { starts: false, delayMs: 10_000 });
-  t.same(changeTo({ ...main, image: 'app:2' }), { starts: true, delayMs: 10_000 }, 'not doubled');
-  t.same(changeTo(larger), { starts: true, delayMs: 10_000 });
-});
-
-t.test('pod-changed: only a new image ends the backoff of a failed pull', async (t) => {
-  const reason = 'ImagePullBackOff';
-  const waiting = { kind: 'waiting', reason, sinceMs: 0, notBeforeMs: NOW } as const;
-  const record = withPhase(started(), 'main', waiting);
-  const main = { ...record.containers.get('main'), pullFailures: 5 } as ContainerRecord;
-  const failed = { ...record, containers: new Map([['main', main]]) };
-  const after = (change: object) => {
-    const containers = [{ name: 'main', image: 'app:1', ...change }];
-    const next = reduceFrom(failed, { kind: 'pod-changed', pod: pod({ containers }) }, NOW - 1);
-    const starts = summarize(next.actions).includes('start-container main');
-    return [starts, next.record.containers.get('main')?.pullFailures];
-  };
-  t.same(after({ image: 'app:2' }), [true, 0]);
-  t.same(after({ resources: { limits: { memory: '1Gi' } } }), [false, 5]);
 });
 
 t.test('reduce: a sidecar waits for a start that hangs only until the deadline', async (t) => {

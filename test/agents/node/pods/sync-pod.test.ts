@@ -3,6 +3,7 @@
 import t from 'tap';
 import type { Container, Pod } from '../../../../agents/common/kinds.ts';
 import { limitsOf } from '../../../../agents/node/pods/common/resources.ts';
+import { crashBackoffOf } from '../../../../agents/node/pods/containers/backoffs.ts';
 import type { ContainerRecord, Resize } from '../../../../agents/node/pods/state/containers.ts';
 import type { PodAction } from '../../../../agents/node/pods/state/protocol.ts';
 import type { PodRecord } from '../../../../agents/node/pods/state/record.ts';
@@ -17,6 +18,7 @@ import {
   started,
   summarize,
   syncOnce,
+  withBackoff,
   withContainer,
   withPhase,
 } from './support/records.ts';
@@ -143,7 +145,7 @@ const table: readonly [claim: string, record: PodRecord, expected: readonly stri
   ],
   [
     'Always: the second exit waits',
-    withPhase(started(), 'main', exited(1), { backoff: { delayMs: 10_000, setAtMs: NOW - 5_000 } }),
+    withBackoff(withPhase(started(), 'main', exited(1)), { delayMs: 10_000, setAtMs: NOW - 5_000 }),
     ['back-off main'],
   ],
   [
@@ -387,7 +389,7 @@ t.test('sync: CrashLoopBackOff counts from the exit, doubles and resets', async 
   const late = nowMs + 601_000;
   record = withPhase(record, 'main', { kind: 'exited', exit: { ...exit(1), finishedAtMs: late } });
   t.same(steps(record, late), ['start-container main']);
-  t.match(syncOnce(record, late).record.containers.get('main')?.backoff, { delayMs: 10_000 });
+  t.match(crashBackoffOf(syncOnce(record, late).record, 'main'), { delayMs: 10_000 });
 });
 
 t.test('sync: a force deletion caps the grace period at two seconds', async (t) => {

@@ -1,6 +1,7 @@
 /** Pods and records for the tables of the pure parts. */
 
 import type { Pod } from '../../../../../agents/common/kinds.ts';
+import { setCrashBackoff } from '../../../../../agents/node/pods/containers/backoffs.ts';
 import { updateContainer } from '../../../../../agents/node/pods/containers/container-state.ts';
 import { RESTART_BACKOFF_DEFAULTS } from '../../../../../agents/node/pods/containers/restart-policy.ts';
 import {
@@ -11,6 +12,7 @@ import {
   syncPod,
 } from '../../../../../agents/node/pods/reduce.ts';
 import type {
+  Backoff,
   ContainerExit,
   ContainerRecord,
 } from '../../../../../agents/node/pods/state/containers.ts';
@@ -78,6 +80,11 @@ export function withContainer(
   change: Partial<ContainerRecord>,
 ): PodRecord {
   return runStep(record, NOW, (step) => updateContainer(step, name, change)).record;
+}
+
+/** The record with a crash backoff for the current spec of the container `main`. */
+export function withBackoff(record: PodRecord, backoff: Backoff): PodRecord {
+  return runStep(record, NOW, (step) => setCrashBackoff(step, 'main', backoff)).record;
 }
 
 /** One sync pass, where `reduce` repeats them until nothing is left to do. */
