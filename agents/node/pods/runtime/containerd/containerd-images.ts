@@ -26,6 +26,8 @@ export function createContainerdImages(options: RuntimeOptions): ImageStore {
 class ContainerdImages implements ImageStore {
   readonly #cri: Cri;
   readonly #clock: Clock;
+  /** The ids of removed images that CRI still lists: see `images/remove-image.ts`. */
+  readonly #removed = new Set<string>();
 
   constructor({ socketPath, clock = holdingClock }: RuntimeOptions) {
     this.#cri = new Cri(socketPath);
@@ -33,7 +35,8 @@ class ContainerdImages implements ImageStore {
   }
 
   async list(signal: AbortSignal): Promise<readonly StoredImage[]> {
-    return (await listImages(this.#cri, signal)).filter((image) => !isStandIn(image));
+    const images = (await listImages(this.#cri, signal)).filter((image) => !isStandIn(image));
+    return this.#removed.size === 0 ? images : this.#withoutRemoved(images, signal);
   }
 
   async find(name: string, signal: AbortSignal): Promise<ImageContent | undefined> {
@@ -106,11 +109,31 @@ class ContainerdImages implements ImageStore {
   async remove(id: string, signal: AbortSignal): Promise<'removed' | 'in-use'> {
     if ((await this.inUse(signal)).has(id)) return 'in-use';
     // CRI removes only the records with full names, so the lookup first expands the short ones.
-    await this.#find(id, signal);
-    await call(`removing image ${id}`, signal, (options) =>
-      this.#cri.images.removeImage({ image: { image: id } }, options),
+    const image = await this.#find(id, signal);
+    if (image === undefined) return 'removed';
+    const { removeImage } = await import('./images/remove-image.ts');
+    const result = await this.#native(`removing image ${id}`, signal, (api) =>
+      removeImage(api, image, signal),
     );
+    if (result === 'still-listed') this.#removed.add(image.id);
     return 'removed';
+  }
+
+  /** Otherwise each garbage collection would remove the same images, and count their bytes as freed. */
+  async #withoutRemoved(
+    images: readonly StoredImage[],
+    signal: AbortSignal,
+  ): Promise<readonly StoredImage[]> {
+    const { hasReturned } = await import('./images/remove-image.ts');
+    const hidden = new Set<string>();
+    await this.#native('listing images', signal, async (api) => {
+      for (const id of [...this.#removed]) {
+        const image = images.find((one) => one.id === id);
+        if (image === undefined) this.#removed.delete(id);
+        else if (!(await hasReturned(api, image, signal))) hidden.add(id);
+      }
+    });
+    return images.filter(({ id }) => !hidden.has(id));
   }
 
   #find(name: string, signal: AbortSignal): Promise<InspectedImage | undefined> {

@@ -58,6 +58,7 @@ for (const daemon of ['newest', 'oldest'] as const) {
     await t.test('content: a lease keeps a blob that was there before', (t) => checkLease(t, node));
     await t.test('archives: all that Docker loads', (t) => checkArchives(t, node));
     await t.test('names: a short one from ctr works', (t) => checkShortName(t, node));
+    await t.test('names: a replaced image takes none with it', (t) => checkReplaced(t, node));
     await t.test('pulls: progress, silence, and discarded layers', (t) => checkPulls(t, node));
     await t.test('sandbox: a stand-in runs, and is shown to nobody', (t) => checkStandIn(t, node));
   });
@@ -146,6 +147,38 @@ async function checkShortName(t: Test, { containerd, store, runtime }: Node): Pr
   await store.remove(await importShort(), signal);
   t.same(await holders(), []);
   t.notMatch(await records(), /short:1/);
+}
+
+/** containerd 1.7 keeps no record of the second of three imports, but CRI lists it with its names. */
+async function checkReplaced(t: Test, { containerd, store, runtime }: Node): Promise<void> {
+  const names = ['twin:1', 'twin:latest'];
+  const listed = async (id: string) => (await store.list(signal)).find((one) => one.id === id);
+  const holders = () =>
+    Promise.all(names.map(async (name) => (await runtime.image(name, signal))?.id));
+  const importAs = async (name: string, build: string): Promise<string> => {
+    const { archive, ids } = await ociLayout([ARCHITECTURE], name, build);
+    await containerd.ctr(['images', 'import', '-'], archive);
+    const [id = ''] = ids;
+    await until(
+      'CRI lists the name',
+      30_000,
+      async () => !!(await listed(id))?.tags.includes(name),
+    );
+    return id;
+  };
+  const ids = new Set<string>();
+  for (const build of ['first', 'middle', 'newest'])
+    for (const name of names) ids.add(await importAs(name, build));
+  const [, middle = '', newest] = ids;
+  t.equal(await store.remove(middle, signal), 'removed');
+  t.same(await holders(), [newest, newest]);
+  t.equal(await listed(middle), undefined);
+
+  t.equal(await importAs('again:1', 'middle'), middle, 'the removed image can come back');
+  t.equal(await store.remove(middle, signal), 'removed');
+  t.same(await holders(), [newest, newest]);
+  t.equal(await listed(middle), undefined);
+  t.notMatch(await containerd.ctr(['images', 'ls', '--quiet']), new RegExp(`again:1|${middle}`));
 }
 
 async function checkPulls(t: Test, { containerd, store, runtime }: Node): Promise<void> {
