@@ -46,6 +46,7 @@ import {
   containerSummary,
   sandboxInspection,
   sandboxSummary,
+  seLinuxLabelsOf,
 } from './cri-status.ts';
 import { readInfo, refuseIgnoredSettings, supportedVersion } from './daemon.ts';
 import { daemonPid } from './daemon-pid.ts';
@@ -212,11 +213,7 @@ export class ContainerdRuntime implements ContainerRuntime {
   async seLinuxLabels(id: string, signal: AbortSignal): Promise<SeLinuxLabels | undefined> {
     if (!(await exists(SELINUX_MODE))) return undefined;
     const found = await this.#containers.find(id, signal);
-    const spec = found?.info.runtimeSpec;
-    const mount = spec?.linux?.mountLabel ?? '';
-    // The sandbox of a pod with a privileged container has no label of its own, but containerd
-    // still confines the other containers at the level of the sandbox's files.
-    return found && { process: spec?.process?.selinuxLabel || mount, mount };
+    return found && seLinuxLabelsOf(found.info);
   }
 
   async withheldCapabilities(sandboxId: string, signal: AbortSignal): Promise<readonly string[]> {

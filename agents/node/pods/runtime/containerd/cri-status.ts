@@ -10,7 +10,7 @@ import {
   PodSandboxState,
   type PodSandboxStatus,
 } from '../../plugins/generated/cri.generated.ts';
-import type { ContainerInspection, ContainerSummary } from '../../ports.ts';
+import type { ContainerInspection, ContainerSummary, SeLinuxLabels } from '../../ports.ts';
 import type { OciUser } from '../oci-user.ts';
 
 /** The fields that Skein uses of the JSON which containerd adds to a verbose status. */
@@ -39,6 +39,13 @@ const FOUND_DEAD = 'Unknown';
 
 export function verboseInfoOf(info: Readonly<Record<string, string>>): VerboseInfo {
   return (jsonOrUndefined(info['info'] ?? '') ?? {}) as VerboseInfo;
+}
+
+export function seLinuxLabelsOf({ runtimeSpec }: VerboseInfo): SeLinuxLabels {
+  const mount = runtimeSpec?.linux?.mountLabel ?? '';
+  // The sandbox of a pod with a privileged container has no label of its own, but containerd
+  // still confines the other containers at the level of the sandbox's files.
+  return { process: runtimeSpec?.process?.selinuxLabel || mount, mount };
 }
 
 export function containerSummary(container: Container | ContainerStatus): ContainerSummary {
