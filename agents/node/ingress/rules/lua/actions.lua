@@ -1,11 +1,12 @@
--- The ends of a rule: an answer, or the choice of a target.
+-- The action that ends a rule: it either answers the request or chooses a target to forward it to.
 
 local changes = require("changes")
 local filters = require("filters")
 local template = require("template")
 
 local DEFAULT_PORTS = { http = 80, https = 443 }
--- HAProxy's timers end at 24 days, and it takes 0 for "unchanged".
+-- HAProxy's timers cannot exceed 24 days, and it reads a timeout of 0 as "leave unchanged". So a
+-- rule's timeout of 0 (no timeout) is replaced by this value.
 local TIMEOUT_MS_MAX = 23 * 24 * 3600 * 1000
 
 -- An affinity cookie is `<id of the backend>.<name of the server>`.
@@ -33,7 +34,7 @@ local function weighted_target(targets)
   end
 end
 
--- Returns `:<port>`, or the empty text for a port that goes without saying.
+-- Returns `:<port>` for a redirect's URL, or an empty string if the URL needs no port.
 local function port_of(action, request, scheme)
   if action.port then return action.port == DEFAULT_PORTS[scheme] and "" or ":" .. action.port end
   -- Behind a balancer that terminates TLS, a request for https arrives at port 80.
@@ -74,7 +75,8 @@ ACTIONS["redirect-to"] = function(request, action)
   return { status = action.status, headers = { { "location", location } } }
 end
 
--- The token is the client's text, so only the characters of RFC 8555, 8.3 are repeated.
+-- Answers an ACME HTTP-01 challenge. The response echoes the token from the client's path, so the
+-- token may contain only the characters that RFC 8555, 8.3 allows.
 ACTIONS["key-authorization"] = function(request, action)
   local token = request.normal:match("^/[^/]+/[^/]+/([%w_-]+)$")
   if not token then return { status = 404 } end
@@ -88,13 +90,13 @@ end
 
 local actions = {}
 
--- Returns an answer, or sets `request.target`.
+-- Runs the rule's action. Returns an answer, or sets `request.target` if the request is forwarded.
 function actions.run(request)
   local action = request.rule.action
   return ACTIONS[action.type](request, action)
 end
 
--- The variables by which haproxy.cfg sends the request to its target.
+-- Returns the HAProxy variables that haproxy.cfg uses to send the request to its target.
 function actions.variables(request)
   local backend, affinity, timeout_ms = request.target.backend, request.affinity, request.timeout_ms
   local variables = { backend = backend.slot, sni = backend.sni }

@@ -1,4 +1,5 @@
--- Matches a client's address with spans, whose ends are hexadecimal texts of 8 or 32 digits.
+-- Checks whether a client's address lies in one of a list of address ranges (spans). The first and
+-- last address of a span are hexadecimal strings: 8 digits for IPv4, 32 for IPv6.
 
 local IPV4_MAPPED = "00000000000000000000ffff"
 

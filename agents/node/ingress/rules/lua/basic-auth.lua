@@ -1,8 +1,9 @@
--- Basic authentication (RFC 7617) against the passwords of passwords.ts.
+-- Basic authentication (RFC 7617), against the stored passwords that passwords.ts prepares.
 
--- The time of a hash grows with the password.
+-- A longer password takes longer to hash, so the length is limited.
 local PASSWORD_BYTES_MAX = 256
--- A filter may use a tenth of a thread for hashes, and save up for a burst of sign-ins.
+-- Each filter may spend a tenth of a thread's time on hashing. Unused time is saved, up to a limit,
+-- so that a burst of sign-ins can pass.
 local HASH_MS_PER_SECOND = 100
 local HASH_MS_SAVED_MAX = 500
 
@@ -12,7 +13,8 @@ local APR1_GROUPS = {
   { 1, 7, 13 }, { 2, 8, 14 }, { 3, 9, 15 }, { 4, 10, 16 }, { 5, 11, 6 }, { 12 },
 }
 
--- Compares digests without an early exit, so the time tells nothing about either text.
+-- Compares two strings by their digests and without an early exit, so that the time taken reveals
+-- nothing about either string.
 local function equal(convert, one, other)
   one, other = convert:sha2(one), convert:sha2(other)
   local difference = 0
@@ -62,17 +64,20 @@ function SCHEMES.apr1(request, stored, password)
   return equal(request.txn.c, apr1(request.txn.c, password, stored.salt), stored.digest)
 end
 
--- `http_auth` reads the header, so that holds the userlist's name for a moment.
+-- Lets HAProxy check the password against its userlist. `http_auth` reads the credentials from the
+-- Authorization header, so that header is rewritten with the user's name in the userlist, and
+-- restored afterwards.
 function SCHEMES.crypt(request, stored, password)
   local txn, sent = request.txn, request:header("authorization")
   request:set_header("authorization", "Basic " .. txn.c:base64(stored.user .. ":" .. password))
-  -- The userlist is missing while it would be empty.
+  -- The configuration has no userlist if there are no users for it, so the call may fail.
   local ok, is_valid = pcall(txn.f.http_auth, txn.f, "rules_passwords")
   request:set_header("authorization", sent)
   return ok and (is_valid == 1 or is_valid == true)
 end
 
--- A token bucket of CPU time, so that guessing at one site does not stall the others.
+-- Takes `cost_ms` from the filter's token bucket of CPU time, or returns false if too little is
+-- left. This keeps password guessing at one site from stalling the other sites.
 local function maybe_spend(filter, cost_ms)
   local now = core.now()
   local seconds = now.sec + now.usec / 1e6
@@ -87,7 +92,7 @@ local function credentials_of(request)
   local scheme, token = (request:header("authorization") or ""):match("^(%a+) +([%w+/]+)=*$")
   if not scheme or scheme:lower() ~= "basic" then return nil end
   local decoded = request.txn.c:b64dec(token .. ("="):rep(-#token % 4)) or ""
-  -- crypt(3) would end the password at a NUL.
+  -- Reject a password that contains a NUL, because crypt(3) would ignore everything after it.
   return decoded:match("^([^:]*):([^\0]*)$")
 end
 
@@ -103,7 +108,8 @@ function basic_auth.on_request(request, filter)
   local stored = name and #password <= PASSWORD_BYTES_MAX and filter.users[name]
   if not stored then return challenge(filter) end
   local convert = request.txn.c
-  -- The last success is kept with the rule, and is gone when that changes.
+  -- The digest of the user's last accepted password is cached, which skips the expensive hash. The
+  -- cache is part of the rule, so it is dropped when the rule changes.
   local digest = convert:sha2(password)
   if stored.verified and equal(convert, digest, stored.verified) then return end
   if not maybe_spend(filter, stored.costMs) then return { status = 503 } end

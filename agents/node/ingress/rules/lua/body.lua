@@ -1,13 +1,15 @@
--- Limits request bodies and collects them for mirrors, without holding a request back.
+-- Limits the size of request bodies, and collects bodies for mirrors, without delaying the request.
 --
--- An action sees only the bytes that have arrived. If the rest matters, the request goes through
--- the backend `rules_body`, whose filter sees every byte, and from there through the relay.
+-- A Lua action sees only the part of the body that has already arrived. If the rest is needed, the
+-- request is sent to the backend `rules_body`, whose Lua filter sees every byte. From there it
+-- reaches its real backend through the relay (relay.lua).
 
 local mirror = require("mirror")
 local relay = require("relay")
 local Request = require("request")
 
--- A filter cannot read a stream's private data, so it finds its request here, by `txn.watched`.
+-- An HAProxy filter cannot read the stream's private data, where the request object is stored. So
+-- the filter looks the request up in this table, by the id in the variable `txn.watched`.
 local watched = setmetatable({}, { __mode = "v" })
 local last_id = 0
 
@@ -16,7 +18,8 @@ local function has_whole_body(request)
   return has_end == 1 or has_end == true
 end
 
--- Nil while it is unknown. HAProxy holds a client to its Content-Length.
+-- Returns the body's length, or nil if it is not known yet. Content-Length can be trusted, because
+-- HAProxy enforces it.
 local function length_of(request)
   local fetch = request.txn.f
   if has_whole_body(request) then return fetch:req_body_len() end
@@ -34,7 +37,8 @@ function body.limit.on_request(request, filter)
   end
 end
 
--- Sends the request to the backend that the variables name, by way of the filter if need be.
+-- Sends the request to the backend that `variables` name. If the rest of the body must still be
+-- counted or collected, the request goes through `rules_body` first.
 function body.dispatch(request, variables)
   if request.mirror_heads and has_whole_body(request) then
     mirror.send(request.mirror_heads, request.txn.f:req_body() or "")
@@ -49,7 +53,7 @@ function body.dispatch(request, variables)
     variables = { backend = "rules_body", watched = last_id, h2 = request.target.backend.h2 }
   end
   for name, value in pairs(variables) do
-    -- haproxy.cfg writes some of them into a header.
+    -- haproxy.cfg writes some of the variables into headers, so each must be a valid header value.
     Request.check_header(name, tostring(value))
     request:set_var(name, value)
   end
@@ -69,7 +73,8 @@ function Filter:http_headers(txn, message)
     if not request then return filter.ERROR end
     self.bytes_max, self.mirror_heads = request.body_bytes_max, request.mirror_heads
   end
-  -- The response too: otherwise HAProxy 3.0 holds its chunks back while the request is open.
+  -- Register for the response's data too. Otherwise HAProxy 3.0 holds back the response's chunks
+  -- until the request has ended.
   filter.register_data_filter(self, message.channel)
   return filter.CONTINUE
 end
@@ -81,7 +86,8 @@ function Filter:http_payload(txn, message)
   self.bytes = self.bytes + #chunk
   if self.bytes_max and self.bytes > self.bytes_max then
     txn:set_var("txn.too_large", 1)
-    -- Here HAProxy takes filter.ERROR for a number of bytes, and forwards them all.
+    -- Raise an error instead of returning filter.ERROR. In this callback HAProxy would read that
+    -- value as a number of bytes, and forward all the data.
     error("a request body exceeds its limit", 0)
   end
   if self.bytes > mirror.BODY_BYTES_MAX then self.mirror_heads, self.chunks = nil, nil end

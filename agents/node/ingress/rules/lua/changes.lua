@@ -19,7 +19,8 @@ local function change_headers(filter, headers)
   for _, name in ipairs(filter.remove) do remove(name) end
 end
 
--- The path behind the rule's prefix: as it was sent, unless dot segments are in the way.
+-- Returns the part of the path after the rule's prefix. The client's spelling is kept, unless the
+-- path has dot segments that must be resolved first.
 local function rest_of(request)
   local prefix = (request.rule.path.value or request.groups[0]):gsub("/$", "")
   local sent, tidy = request.original.uri:match("^[^?]*"), request.original.path
@@ -31,7 +32,7 @@ end
 local function replace_prefix(request, replacement)
   local rest = rest_of(request)
   if rest == "" or rest:find("^/") then replacement = replacement:gsub("/$", "") end
-  -- A URL parser would take the `a` of `//a` for a host.
+  -- Merge leading slashes, because a URL parser would read the `a` of `//a` as a host.
   local path = (replacement .. rest):gsub("^//+", "/")
   return template.escape(template.escape(path), "%?")
 end

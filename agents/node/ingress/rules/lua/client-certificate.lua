@@ -1,5 +1,6 @@
--- Checks the certificate of a request's connection, and tells the backend as ingress-nginx does.
--- OpenSSL has verified it in the handshake, against the CAs that the socket is named after.
+-- Checks the client certificate of a request's connection, and passes the result to the backend in
+-- the same headers as ingress-nginx. OpenSSL has already verified the certificate in the handshake.
+-- The name of the listening socket identifies the CAs that it was verified against.
 
 local regex = require("regex")
 local template = require("template")
@@ -7,7 +8,7 @@ local template = require("template")
 local PREFIX = "ssl-client-"
 local REGEX_STEPS_MAX = 100000
 local TOO_DEEP = 22
--- By OpenSSL's X509_V_ERR_ codes.
+-- The messages for OpenSSL's X509_V_ERR_ codes.
 local REASONS = {
   [2] = "unable to get issuer certificate",
   [3] = "unable to get certificate CRL",
@@ -26,7 +27,7 @@ local REASONS = {
 }
 local UNKNOWN_ISSUER = { [18] = true, [19] = true, [20] = true, [21] = true, [27] = true }
 
--- A boolean sample is a number before HAProxy 3.1.
+-- Converts a boolean sample of HAProxy, which is the number 0 or 1 before HAProxy 3.1.
 local function holds(sample) return sample == 1 or sample == true end
 
 -- Returns where the content of the DER element at `at` begins, and where the next element does.
@@ -49,7 +50,8 @@ local function is_self_issued(der, certificate)
   return issuer == subject
 end
 
--- The CAs that the client has sent with its certificate, but for one root.
+-- Counts the CA certificates that the client sent with its own. One self-issued certificate is
+-- taken to be the root, and is not counted.
 local function intermediates_of(chain)
   local at, count, has_root = 1, 0, false
   while at <= #chain do
@@ -59,7 +61,8 @@ local function intermediates_of(chain)
   return count
 end
 
--- The errors of a presented certificate. OpenSSL keeps the last one, and HAProxy the first ones.
+-- Returns the verification errors of the client's certificate. OpenSSL keeps only the last error
+-- and HAProxy keeps the first ones, so both sources are read.
 local function errors_of(fetch, filter)
   local errors = {}
   for _, name in ipairs({ "ssl_c_ca_err", "ssl_c_err", "ssl_c_verify" }) do
@@ -96,7 +99,8 @@ end
 
 local function tell_backend(request, facts)
   for name in pairs(request:headers()) do
-    -- Many frameworks take `ssl_client_verify` for `ssl-client-verify`.
+    -- Remove such headers from the client in any spelling, because many frameworks treat
+    -- `ssl_client_verify` as `ssl-client-verify`.
     if name:gsub("%W", "-"):sub(1, #PREFIX) == PREFIX then request:remove_header(name) end
   end
   for name, value in pairs(facts) do request:add_header(PREFIX .. name, value) end
@@ -107,9 +111,9 @@ local client_certificate = {}
 function client_certificate.on_request(request, filter)
   local fetch = request.txn.f
   local was_asked = fetch:so_name() == filter.trust
-  -- The connection was made for another name, whose CAs prove nothing here.
+  -- The TLS handshake was for another host name, so it did not check this rule's CAs.
   if not was_asked and holds(fetch:ssl_fc_has_sni()) then return { status = 421 } end
-  -- A resumed session may have been verified anywhere.
+  -- A resumed TLS session may have been verified against other CAs, so it counts as no certificate.
   local has_one = was_asked and holds(fetch:ssl_c_used()) and not holds(fetch:ssl_fc_is_resumed())
   local errors = has_one and errors_of(fetch, filter)
   if not is_admitted(filter.admits, errors) then

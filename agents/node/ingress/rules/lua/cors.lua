@@ -38,13 +38,15 @@ local function allowed_origin(filter, origin)
   end
 end
 
--- A wildcard is answered with the names that were asked for, which holds with credentials too.
+-- If the list has a wildcard, returns the names that the client asked for. Unlike `*`, that also
+-- works for a request with credentials.
 local function allowed_names(list, requested)
   if has_wildcard(list) then return requested or "" end
   return table.concat(list, ", ")
 end
 
--- With credentials, browsers take `*` for a name.
+-- For a request with credentials, browsers read `*` as a literal header name. So a wildcard is
+-- replaced by the names of the response's headers.
 local function exposed_names(filter, headers)
   local names = filter.exposeHeaders
   if filter.credentials and has_wildcard(names) then
@@ -74,7 +76,7 @@ function cors.on_response(request, filter, headers)
   end
   local origin = allowed_origin(filter, request.original.origin)
   headers:add("vary", "Origin")
-  -- The rule decides, whatever the backend allows.
+  -- The rule's CORS headers replace any that the backend has sent.
   set("allow-origin", origin or "")
   set("allow-credentials", origin and filter.credentials and "true" or "")
   if not origin then return end

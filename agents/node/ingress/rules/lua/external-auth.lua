@@ -56,7 +56,8 @@ end
 
 local function copy_headers(request, response, name)
   if Request.FRAMING_HEADERS[name] then return end
-  -- Many frameworks take `x_user` for `x-user`.
+  -- Remove the client's header in either spelling, because many frameworks treat `x_user` as
+  -- `x-user`.
   for sent in pairs(request:headers()) do
     if sent:gsub("_", "-") == name:gsub("_", "-") then request:remove_header(sent) end
   end
@@ -70,7 +71,7 @@ function external_auth.on_request(request, filter)
   local status = response and response.status
   if status == 403 then return { status = 403 } end
   if not status or (status >= 300 and status ~= 401) then return { status = 500 } end
-  -- The service may begin or renew a session.
+  -- Keep the authentication service's cookies for the response: they may start or renew a session.
   request.auth_cookies = { [filter] = headers_named(response, "set-cookie") }
   if status == 401 then
     if filter.signIn then return sign_in(request, filter) end
@@ -79,7 +80,8 @@ function external_auth.on_request(request, filter)
   for _, name in ipairs(filter.responseHeaders) do copy_headers(request, response, name:lower()) end
 end
 
--- The backend must not take a client's headers for the service's.
+-- When the service is not asked, the headers that it would set are still removed. Otherwise a
+-- client could send them, and the backend would trust them as the service's.
 function external_auth.on_skip(request, filter)
   for _, name in ipairs(filter.responseHeaders) do
     copy_headers(request, { headers = {} }, name:lower())

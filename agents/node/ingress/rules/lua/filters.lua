@@ -1,10 +1,11 @@
 -- Runs the filters of a request in order.
 --
--- A kind of filter has `on_request(request, filter)`, which may return an answer, and
--- `on_response(request, filter, headers)`; both are optional. `headers` has the methods `add`,
--- `remove` and `present`, for a backend's response and for the proxy's own alike. A kind that
--- authenticates has `on_skip(request, filter)` too, which runs instead of `on_request`
--- once the request has passed a filter that `suffices`.
+-- Each kind of filter may define these functions:
+--   on_request(request, filter)            May return an answer, which ends the request.
+--   on_response(request, filter, headers)  Edits the headers of the backend's response or of the
+--                                          proxy's own answer, with `add`, `remove`, `present`.
+--   on_skip(request, filter)               Only for authentication. Runs instead of `on_request`
+--                                          once the request has passed a filter with `suffices`.
 
 local changes = require("changes")
 local limits = require("limits")
@@ -38,7 +39,7 @@ function filters.append(request, list)
   table.move(list, 1, #list, #request.filters + 1, request.filters)
 end
 
--- Runs those that have not run yet, until one answers or pauses the request.
+-- Runs the filters that have not run yet, until a filter answers or pauses the request.
 function filters.run(request)
   while request.filters_done < #request.filters and not request.is_paused do
     request.filters_done = request.filters_done + 1
@@ -58,7 +59,8 @@ function filters.edit_responses(request)
   return false
 end
 
--- Filters behind one that answered take part too: a 401 needs its CORS and HSTS headers.
+-- All filters edit the response, including those after the filter that answered the request. For
+-- example, a 401 still needs its CORS and HSTS headers.
 function filters.edit_response(request, headers)
   for _, filter in ipairs(request.filters) do
     local on_response = KINDS[filter.type].on_response

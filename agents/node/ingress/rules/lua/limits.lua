@@ -1,24 +1,28 @@
--- The filters that admit clients by their address, rate and number of requests.
+-- The filters that admit clients by their address, request rate and number of concurrent requests.
 --
--- All threads share a client's entry in a stick table, where only increments are atomic. So a
--- request is counted by a ticket, and a leaky bucket is an origin: it will be empty at the origin
--- plus one interval for each request. The origin moves only while the bucket is empty, and all
--- threads that move it then agree on it.
+-- All threads share a client's entry in a stick table, and only increments of that entry are
+-- atomic. So each request is counted by incrementing a counter, which is called taking a ticket. A
+-- leaky bucket is stored as a point in time, its origin: the bucket will be empty at the origin
+-- plus one interval for each counted request. The origin is changed only while the bucket is empty,
+-- and threads that change it at the same time then agree on the new value.
 
 local addresses = require("addresses")
 
 local TABLE = "rules_limits"
--- The number of haproxy.cfg's `track-sc`.
+-- The number of the sticky counter that haproxy.cfg uses (`track-sc1`).
 local TRACKER = 1
--- The entry's counters. A refund is a ticket whose request was refused after all.
+-- The indexes of the entry's two counters. A refund cancels the ticket of a request that was
+-- refused after it had been counted.
 local TICKETS, REFUNDS = 0, 1
--- As many as the entry has origins, and as haproxy.cfg has lines to set them.
+-- Must match the number of origins in a stick table entry (`gpt(2)`), and the number of lines in
+-- haproxy.cfg that set them.
 local RATES_MAX = 2
--- A field has 32 bits, so time wraps around after 12 hours. An entry expires after 3.
+-- A field of the stick table has 32 bits, so a time in ticks wraps around after 12 hours. An entry
+-- expires well before that, after 3 hours.
 local FIELD_MASK = 0xFFFFFFFF
 local TICKS_PER_MS = 100
 local BUCKET_TICKS_MAX = 3 * 3600 * 1000 * TICKS_PER_MS
--- Each thread reads the clock once in a turn of its event loop.
+-- The threads' clocks can differ, since each thread reads the time once per turn of its event loop.
 local SKEW_TICKS_MAX = 1000 * TICKS_PER_MS
 
 local function ticks_now()
@@ -26,12 +30,13 @@ local function ticks_now()
   return (now.sec * 1000000 + now.usec) * TICKS_PER_MS // 1000
 end
 
--- Returns how many more requests a bucket takes, and its new origin if it is empty.
+-- Returns how many more requests the bucket accepts. If it is empty, also returns its new origin.
 local function room_in(rate, origin, count, now)
   local interval = math.ceil(rate.periodMs * TICKS_PER_MS / rate.requests)
   local capacity = math.min(rate.burst * interval, BUCKET_TICKS_MAX)
   local level = (origin + count * interval - now) & FIELD_MASK
-  -- A time in the past has wrapped around into the upper half.
+  -- If the bucket became empty in the past, `level` is negative, and has wrapped around into the
+  -- upper half of the range.
   if origin == 0 or level > FIELD_MASK // 2 then
     return capacity // interval + 1, (now - count * interval) & FIELD_MASK
   end
@@ -48,12 +53,15 @@ function limits.sources.on_request(request, filter)
   if not is_allowed or addresses.contain(filter.deny, client) then return { status = 403 } end
 end
 
--- Pauses a request for which there is room, so that haproxy.cfg tracks it and stores new origins.
+-- Refuses the request if a bucket is full. Otherwise pauses the request, so that haproxy.cfg can
+-- track the client in the stick table and store the new origins, which Lua cannot do.
 function limits.rates.on_request(request, filter)
   if addresses.contain(filter.exempt, request.original.client) then return end
   assert(not request.is_tracked and #filter.rates <= RATES_MAX, "too many rate limits")
   local convert, key = request.txn.c, filter.key .. request.original.client
-  -- Read in this order, the count lacks no refund's ticket, and the origins are as new as it is.
+  -- Other threads change the entry meanwhile, so the order of the reads matters. With refunds read
+  -- before tickets, no refund is counted without its ticket. With the origins read last, they are
+  -- at least as new as the counts.
   local refunds = convert:table_gpc(key, REFUNDS, TABLE) or 0
   local tickets = convert:table_gpc(key, TICKETS, TABLE) or 0
   local room, now = math.maxinteger, ticks_now()
@@ -69,7 +77,8 @@ function limits.rates.on_request(request, filter)
   request.is_tracked, request.is_paused = true, true
 end
 
--- Other threads may have used up the room since it was read.
+-- Takes the request's ticket after the pause. Other threads may have used up the room in the bucket
+-- since `limits.rates` read it. In that case the ticket is refunded and the request is refused.
 function limits.tickets.on_request(request)
   if not request.is_tracked then return end
   local fetch = request.txn.f

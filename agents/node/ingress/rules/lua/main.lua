@@ -17,7 +17,7 @@ local GRPC_STATUSES = {
 
 local last_warning_at
 
--- At most one a second, since a broken rule fails every request.
+-- Logs at most one warning a second, because a broken rule fails every request.
 local function warn(request, problem)
   local now = core.now().sec
   if now == last_warning_at then return end
@@ -39,7 +39,7 @@ local function route(request)
 
   local answer = filters.run(request)
   if not (answer or request.is_paused or request.target) then
-    -- A forward chooses the target, and appends its filters.
+    -- A `forward` action chooses a target and appends that target's filters, so run those too.
     answer = actions.run(request) or filters.run(request)
   end
   if answer or request.is_paused then return answer end
@@ -74,7 +74,8 @@ local function handle(step, request)
   return answer and reply_of(request, answer)
 end
 
--- `step` takes the request, which lives from one action to the next, and may return an answer.
+-- Registers `step` as an HAProxy action. `step` receives the request object, which all actions of
+-- one HTTP request share, and may return an answer.
 local function register_request_action(name, step)
   core.register_action(name, { "http-req" }, function(txn)
     local request = txn:get_priv()
@@ -88,7 +89,7 @@ local function register_request_action(name, step)
       warn(request, result)
       return txn:done({ status = 500 })
     end
-    -- `done` leaves by an error of its own, which pcall must not catch.
+    -- `txn:done` exits by raising a Lua error, so it must be called outside of pcall.
     if result then txn:done(result) end
   end)
 end

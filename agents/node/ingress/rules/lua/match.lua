@@ -2,7 +2,8 @@
 
 local regex = require("regex")
 
--- For all regexes of one request: about 0.2 s, during which other requests are served.
+-- The budget for all regexes of one request. It lasts about 0.2 s, during which HAProxy still
+-- serves other requests.
 local REGEX_STEPS_MAX = 1000000
 local NO_GROUPS = {}
 
@@ -35,13 +36,15 @@ local function groups_of(rule, request, subject)
   end
   if not path.regex then return NO_GROUPS end
   local groups, tidy = regex.find(path.regex, subject, budget), request.original.path
-  -- Groups are passed on, so they keep the client's escapes where the regex allows it.
+  -- Captured groups end up in rewrites and redirects, so they should keep the client's percent
+  -- escapes. They are therefore taken from the tidy path (paths.lua) if the regex matches it too.
   return groups and tidy ~= subject and regex.find(path.regex, tidy, budget) or groups
 end
 
 local match = {}
 
--- Returns the rule for the request with this normal path, and the path's groups; or nothing.
+-- Returns the first rule that matches the request and `path`, and the groups captured from the
+-- path, or nothing. `path` must be in normal form (paths.lua).
 function match.first(rules, request, path)
   request.regex_budget = request.regex_budget or { steps = REGEX_STEPS_MAX }
   for _, rule in ipairs(rules) do

@@ -1,14 +1,15 @@
--- Sends copies of requests from background tasks. A copy that would have to wait is dropped.
+-- Sends copies of requests to mirror backends, from background tasks. If the queue is full, the
+-- copy is dropped, so that the original request never waits.
 
 local relay = require("relay")
 local template = require("template")
 
--- Both for each thread.
+-- Both limits apply to each thread separately.
 local WORKERS_MAX = 64
 local QUEUED_MAX = 128
 local TIMEOUT_MS = 10000
--- Lua has no way to wake a task, and HAProxy 2.6 leaks a little for each new one. So a worker
--- looks for more work for a while before it ends.
+-- Lua has no way to wake a sleeping task, and HAProxy 2.6 leaks a little memory for each new task.
+-- So an idle worker polls the queue for a while before it exits.
 local POLL_MS = 20
 local LINGER_MS = 5000
 
@@ -32,7 +33,8 @@ end
 
 local mirror = { BODY_BYTES_MAX = 64 * 1024 }
 
--- Notes the request as it is at this filter; body.lua calls `send` when it has the body.
+-- Records the request's line and headers as they are when this filter runs. body.lua calls `send`
+-- later, when the body has arrived.
 function mirror.on_request(request, filter)
   if math.random() >= filter.share then return end
   local uri = request.query == "" and request.path or request.path .. "?" .. request.query

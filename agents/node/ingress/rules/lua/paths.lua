@@ -1,12 +1,15 @@
--- The forms of a request's path: the one that rules match, and those that servers may take it for.
+-- Computes the forms of a request's path: the normal form, which rules match; the tidy form, which
+-- is passed on; and the "readings", which are the paths that a backend might interpret it as.
 
 local template = require("template")
 
--- Of one path, and their sum. Only a path made for the purpose has more.
+-- Limits on the number of readings of one path, and on their total size. Only a deliberately
+-- crafted path exceeds them.
 local READINGS_MAX = 64
 local READING_BYTES_MAX = 64 * 1024
 
--- Gives each escape one spelling: its character if that is of `class`, otherwise upper case.
+-- Builds a table that maps each percent escape to one canonical spelling: the decoded character if
+-- that matches `class`, otherwise the escape in upper case.
 local function spellings_of(class)
   local spellings, digits = {}, "0123456789abcdefABCDEF"
   for high in digits:gmatch(".") do
@@ -21,14 +24,15 @@ end
 local DECODED = spellings_of(".")
 local UPPER_CASE = spellings_of("^$")
 local UNRESERVED = spellings_of("[%w._~-]")
--- Visible ASCII, but for the characters that would change the structure of a URL.
+-- Decodes visible ASCII, except for the characters that would change the structure of a URL.
 local NO_DELIMITER = spellings_of('[!"$&-.0-9:->@-Z%[%]^_`a-~]')
 
 local function spell(path, spellings)
   return (path:gsub("%%%x%x", spellings))
 end
 
--- A search for the plain text `start` of every match spares most paths the far slower pattern.
+-- Returns a function that replaces `pattern` in a path. Every match begins with the plain text
+-- `start`. Searching for that text first lets most paths skip the much slower pattern.
 local function replacing(start, pattern, replacement)
   return function(path)
     return path:find(start, 1, true) and path:gsub(pattern, replacement) or path
@@ -51,18 +55,20 @@ local function resolve_dots(path)
   return "/" .. table.concat(segments, "/")
 end
 
--- A URL parser takes the `a` of `//a/b` for a host.
+-- A URL parser reads the `a` of `//a/b` as a host, which leaves the path `/b`.
 local function drop_host(path)
   local rest = path:match("^//+[^/]*(.*)$")
   return rest == "" and "/" or rest or path
 end
 
--- A server that reads the request line as Latin-1 takes these two bytes for white space.
+-- A server that reads the request line as Latin-1 treats the bytes 0x85 and 0xA0 as white space,
+-- and so may strip them from the end of the path.
 local function trim(path)
   return path:match("^.*[^\x85\xA0]")
 end
 
--- What servers do to a path, in this order. Each does some of it, before or after it decodes.
+-- The transformations that servers apply to a path, in order. A given server applies only some of
+-- them, and may do so before or after percent-decoding. That is why some steps appear twice.
 local STEPS = {
   replacing("\\", "\\", "/"),
   drop_host,
@@ -82,25 +88,27 @@ local STEPS = {
 
 local paths = {}
 
--- The form that rules match, as `withNormalPath` spells theirs. Nil if the path is malformed.
+-- Returns the normal form, which rules are matched against, or nil if the path is malformed.
+-- `withNormalPath` normalizes the rules' own paths in the same way.
 function paths.normal(path)
   if path:gsub("%%%x%x", ""):find("%", 1, true) or path:find("%00", 1, true) then return nil end
   return resolve_dots(merge_slashes(spell(template.escape(path), NO_DELIMITER)))
 end
 
--- The normal form with the escapes that may have a meaning, such as `%2B`: the one to pass on.
+-- Returns the tidy form, which is the form to pass on. It is like the normal form, but keeps the
+-- escapes that may have a meaning for the backend, such as `%2B`.
 function paths.tidy(path)
   return resolve_dots(merge_slashes(spell(template.escape(path), UNRESERVED)))
 end
 
--- True if some server finds a `..` segment in the path.
+-- True if any kind of server could find a `..` segment in the path.
 function paths.climbs(path)
   local decoded = spell(path, DECODED) .. "/"
   return decoded:find("..", 1, true) ~= nil and decoded:find("[/\\]%.%.[/\\;]") ~= nil
 end
 
--- The set of paths that servers may take this one for, spelled as the normal form. Nil if one of
--- them climbs above the root, or they are too many.
+-- Returns the set of paths that a server might interpret `path` as, with escapes spelled as in the
+-- normal form. Returns nil if any of them climbs above the root, or if there are too many.
 function paths.readings(path)
   local first = spell(template.escape(path), UPPER_CASE)
   local found, known, bytes = { first }, { [first] = true }, #first
@@ -121,8 +129,8 @@ function paths.readings(path)
   return readings
 end
 
--- The part of the path, as it was sent, behind the segments whose normal form is `prefix`. Nil if
--- it does not begin with them.
+-- Returns the rest of `path`, in its original spelling, after the leading segments whose normal
+-- form is `prefix`. Returns nil if the path does not begin with such segments, or contains `..`.
 function paths.behind(path, prefix)
   local at = 1
   for _ in prefix:gmatch("/[^/]") do at = path:match("^/+[^/]*()", at) or at end

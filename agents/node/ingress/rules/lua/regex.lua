@@ -1,9 +1,10 @@
--- Runs the programs of compile-regex.ts. It backtracks, but tries no instruction twice at one
--- position (RE2's "bit state"), so its time is at most the program's size times the text's.
+-- Runs the regex programs that compile-regex.ts produces. The matcher backtracks, but never tries
+-- an instruction twice at the same position (RE2's "bit state"). So its running time is at most the
+-- program's size times the text's length.
 
 local byte = string.byte
 
--- The operand of an `assert` is a sum of these.
+-- The operand of an `assert` instruction is a bit mask of these conditions.
 local BEGIN_LINE, END_LINE, BEGIN_TEXT, END_TEXT, BOUNDARY, NO_BOUNDARY = 1, 2, 4, 8, 16, 32
 local NEWLINE = 10
 local REPLACEMENT_CHARACTER = 0xFFFD
@@ -29,7 +30,7 @@ local function character_at(text, at)
   return utf8.codepoint(text, at), first < 0xE0 and 2 or first < 0xF0 and 3 or 4
 end
 
--- A set lists the ends of sorted ranges.
+-- A character set is a flat, sorted list of ranges: first, last, first, last, and so on.
 local function contains(set, character)
   local low, high = 1, #set // 2
   while low <= high do
@@ -66,7 +67,8 @@ local function match_from(program, search, start)
     elseif operation == "alt" then
       stack[top + 1], stack[top + 2], top = operand, at, top + 2
     elseif operation == "capture" then
-      -- A negative entry restores a mark on the way back.
+      -- Push the mark's old value, to restore it on backtracking. A negative number on the stack
+      -- identifies such an entry.
       stack[top + 1], stack[top + 2], top = -operand, marks[operand] or false, top + 2
       marks[operand] = at
     elseif operation == "assert" then
@@ -92,8 +94,8 @@ end
 
 local regex = {}
 
--- Returns the groups of the leftmost match, the whole as group 0, or nil. Takes its steps from
--- `budget.steps`, and raises an error when none is left.
+-- Returns the groups of the leftmost match, with the whole match as group 0, or nil. Subtracts the
+-- steps that it takes from `budget.steps`, and raises an error when the budget runs out.
 function regex.find(program, text, budget)
   local search = { text = text, budget = budget, visited = {}, marks = {}, stack = {} }
   local is_anchored = program.operations[program.start] == "assert"

@@ -1,12 +1,13 @@
--- Reaches a backend through the frontend `rules_relay`, which balances, retries and speaks TLS
--- and HTTP/2 as for any request. Headers tell it the variables; it removes them.
+-- Sends requests to a backend through the internal frontend `rules_relay`. That way they get load
+-- balancing, retries, TLS and HTTP/2 like any other request. The routing variables are passed in
+-- `x-skein-relay-*` headers ("instructions"), which the relay removes.
 
 local Request = require("request")
 
 local ADDRESS = "unix@" .. os.getenv("SKEIN_RULES_RELAY")
 local PREFIX = "x-skein-relay-"
 local RESPONSE_HEADERS_MAX = 200
--- They concern the client's connection or its body.
+-- These headers describe the client's connection or body, so a copy of the request omits them.
 local NOT_COPIED = {
   ["connection"] = true, ["content-length"] = true, ["expect"] = true, ["keep-alive"] = true,
   ["transfer-encoding"] = true, ["upgrade"] = true,
@@ -14,7 +15,8 @@ local NOT_COPIED = {
 
 local function is_instruction(name) return name:sub(1, #PREFIX) == PREFIX end
 
--- The addresses are for backends that get the PROXY protocol.
+-- Returns the headers that instruct the relay. They include the addresses of the client's
+-- connection, for backends that use the PROXY protocol.
 local function instructions_of(request, variables)
   local fetch = request.txn.f
   local headers = {
@@ -40,7 +42,7 @@ end
 
 local relay = {}
 
--- Prepares the request itself for the relay.
+-- Adds the relay's instructions to the original request, and removes any that the client sent.
 function relay.instruct(request, variables)
   for name in pairs(request:headers()) do
     if is_instruction(name) then request:remove_header(name) end
@@ -50,8 +52,9 @@ function relay.instruct(request, variables)
   end
 end
 
--- The head of a request with the headers of `request`, but for its length and the empty line.
--- `copy` is { method, uri, backend, timeout_ms, headers }; its headers replace the request's.
+-- Builds the request line and headers for a copy of `request`, without Content-Length and the final
+-- empty line. `copy` is { method, uri, backend, timeout_ms, headers }. The headers in `copy`
+-- replace the request's headers of the same name.
 function relay.head_of(request, copy)
   local lines = { ("%s %s HTTP/1.1"):format(copy.method, copy.uri), "connection: close" }
   local function add(name, value)

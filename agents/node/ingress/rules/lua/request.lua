@@ -1,11 +1,11 @@
--- A request on its way through a rule. Every change of its headers is checked here.
+-- The state of a request while a rule processes it. Every change of its headers is validated here.
 
 local template = require("template")
 
 local Request = {}
 Request.__index = Request
 
--- A change of these would let the proxy and its peer disagree on where a message ends.
+-- Changing these headers would make the proxy and its peer disagree on where a message ends.
 Request.FRAMING_HEADERS = { ["content-length"] = true, ["transfer-encoding"] = true }
 
 function Request.new(txn)
@@ -16,12 +16,13 @@ function Request.new(txn)
   return setmetatable({
     txn = txn,
     method = fetch:method(),
-    -- The path that rules match. screen.lua sets it, and `original.path`, if the path is unusual.
+    -- The path that rules match. For an unusual path, screen.lua replaces this field with the
+    -- normal form, and `original.path` with the tidy form.
     normal = path,
-    -- For the backend. Filters change these two.
+    -- The path and query that the backend gets. Filters may change them.
     path = path,
     query = query,
-    -- As the client sent them, but for the path, which is tidy.
+    -- The values as the client sent them, except that `path` is in tidy form (paths.lua).
     original = {
       scheme = fetch:req_fhdr("x-forwarded-proto") == "https" and "https" or "http",
       authority = authority,
@@ -44,7 +45,8 @@ function Request.check_header(name, value)
   return name, value
 end
 
--- Adds a header on the side "req" or "res". HAProxy does not tell if its buffer had no room.
+-- Adds a header to the request ("req") or the response ("res"). HAProxy reports no error if its
+-- buffer is full, so the headers are counted before and after.
 function Request:add_header_to(side, name, value)
   local http, fetch = self.txn.http, self.txn.f
   local count = fetch[side .. "_fhdr_cnt"]
@@ -53,7 +55,7 @@ function Request:add_header_to(side, name, value)
   assert(count(fetch, name) > before, "no room for a header")
 end
 
--- The values of each header, by its name in lower case. HAProxy counts them from 0.
+-- Returns each header's list of values, keyed by lower-case name. The lists start at index 0.
 function Request:headers()
   self.known_headers = self.known_headers or self.txn.http:req_get_headers()
   return self.known_headers

@@ -1,10 +1,10 @@
--- The filters that correct a backend's idea of its own address, in redirects and cookies.
+-- The filters that rewrite the backend's own address, path or domain in redirects and cookies.
 
 local template = require("template")
 
 -- `change` takes a value of the header, and returns the new one or nil.
 local function edit(request, headers, name, change)
-  -- The proxy's own answers have the right address.
+  -- Edit only a backend's response. The proxy's own answers already have the right address.
   local values = request.txn:get_var("txn.admitted") and headers:present()[name]
   if not values then return end
   headers:remove(name)

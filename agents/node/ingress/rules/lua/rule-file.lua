@@ -1,7 +1,9 @@
--- Reads the files of serialize.ts. A name stands for one content, so the cache is never stale.
+-- Reads and caches the rule files that serialize.ts writes. A file name always stands for the same
+-- content, so the cache is never stale.
 
 local DIRECTORY = os.getenv("SKEIN_RULES_DIRECTORY")
--- Of the files in one of the cache's two generations.
+-- The cache has two generations, `young` and `old`. When the files in `young` exceed this total
+-- size, `old` is dropped and `young` takes its place.
 local GENERATION_BYTES_MAX = 2 * 1024 * 1024
 
 local unpack = string.unpack

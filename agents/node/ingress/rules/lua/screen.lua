@@ -1,18 +1,21 @@
 -- Screens a request with an unusual path or header name, before HAProxy looks up its route.
 --
--- Rules match the normal form of a path, and the backend gets the path as it was sent. So the
--- backend may read it as a path that belongs to another rule: `/admin%2Fusers`, `/admin/../docs`.
+-- Rules match the normal form of a path, but the backend gets the path as it was sent. So the
+-- backend may interpret it as a path that belongs to another rule, and bypass that rule's access
+-- checks. Examples are `/admin%2Fusers` and `/admin/../docs`.
 
 local match = require("match")
 local paths = require("paths")
 local rule_file = require("rule-file")
 
--- The map that haproxy.cfg reads too, with the same changes at run time. tables.ts has its format.
+-- The same route map that haproxy.cfg reads, including its updates at run time. tables.ts describes
+-- the format.
 local ROUTES = Map.new(os.getenv("SKEIN_RULES_ROUTES"), Map._beg)
--- No rule's path is longer.
+-- No rule has a longer path, so a lookup needs only this many bytes of the request's path.
 local KEY_BYTES_MAX = 8193
 local BAD_REQUEST = { status = 400 }
--- Every other kind of filter may keep a client out.
+-- The kinds of filters that do no access control. Any other kind counts as a guard, which may keep
+-- a client out.
 local ADMITS_ALL = {
   ["affinity"] = true, ["body-limit"] = true, ["cors"] = true, ["mirror"] = true,
   ["request-header-template"] = true, ["request-headers"] = true, ["response-headers"] = true,
@@ -24,7 +27,7 @@ local function key_of(request, path)
   return request.txn.c:hex(path:sub(1, KEY_BYTES_MAX))
 end
 
--- The rule that this request would get with another path, or nil.
+-- Returns the rule that would match this request if it had the given path, or nil.
 local function rule_for(request, path)
   local name = request.txn:get_var("req.table")
   local route = name and ROUTES:lookup(("%s:%s$"):format(name, key_of(request, path)))
@@ -60,14 +63,15 @@ end
 
 -- True if `other` keeps out clients whom `rule` admits.
 local function is_stricter(other, rule)
-  -- That of `app-root`, or to a trailing slash, hides nothing.
+  -- A redirect of one exact path, as for `app-root` or to add a trailing slash, protects nothing.
   if other.action.type == "redirect-to" and other.path.type == "exact" then return false end
   if slots_of(other) == "" then return true end
   return guards_of(other) > (other.source == rule.source and guards_of(rule) or 0)
 end
 
--- What a backend that `rule` sends `path` to might reach: "guarded" for the path of a stricter
--- rule, "elsewhere" for one that is not served by this backend, nil for neither.
+-- Judges the risk of forwarding `path` to the backend of `rule`. Returns "guarded" if the backend
+-- might interpret it as a path of a stricter rule, "elsewhere" if `..` might lead to a path that is
+-- not routed to this backend, and nil if there is no risk.
 local function risk_of(request, rule, path)
   local readings = paths.readings(path)
   if not readings then return "guarded" end
@@ -77,7 +81,8 @@ local function risk_of(request, rule, path)
     if other and other ~= rule and is_stricter(other, rule) then return "guarded" end
     if climbs and not (other and slots_of(other) == slots_of(rule)) then risk = "elsewhere" end
   end
-  -- An authentication service has rules for paths too, which are not known here.
+  -- An external authentication service may have its own rules for paths, which are not known here.
+  -- So with such a service, any `..` is a risk.
   local asks = count_filters(rule, function(kind) return kind == "external-auth" end) > 0
   return climbs and asks and "elsewhere" or risk
 end
@@ -94,7 +99,8 @@ function screen.path(request)
   local risk = rule and rule.action.type == "forward" and risk_of(request, rule, sent)
   if risk == "guarded" and paths.climbs(sent) then return BAD_REQUEST end
   if risk then
-    -- Such as `//docs`, beside a guarded `/`: it is served, in a form that has one meaning.
+    -- An example is `//docs` when `/` is guarded. The request is still served if its tidy path
+    -- carries no risk, and the backend then gets that path.
     local tidy = request.original.path
     if risk_of(request, rule, tidy) then return BAD_REQUEST end
     assert(request.txn.http:req_set_path(tidy), "no room for the path")
@@ -103,8 +109,9 @@ function screen.path(request)
   assert(request.txn:set_var("req.key", key_of(request, normal)), "no room for a variable")
 end
 
--- CGI and its heirs take `x_user` and `x.user` for `x-user`, so ingress-nginx drops such headers.
--- Gateway API lets routes match and set them.
+-- CGI and interfaces derived from it treat `x_user` and `x.user` as `x-user`, so ingress-nginx
+-- drops headers with such names. They are dropped here only for an Ingress, because Gateway API
+-- lets routes match and set them.
 function screen.header_names(request)
   local rule = rule_for(request, request.normal)
   if not (rule and rule.source:find("^Ingress/")) then return end

@@ -1,8 +1,9 @@
--- Builds paths and URLs from a rule's text and a request's. Each of them is visible ASCII.
+-- Builds paths and URLs from a rule's template and values of the request. The resulting paths and
+-- URLs contain only visible ASCII.
 
 local template = {}
 
--- A table, since a client can send thousands of characters to escape.
+-- A precomputed table, for speed: a client can send thousands of characters that need escaping.
 local ESCAPES = {}
 for byte = 0, 255 do ESCAPES[string.char(byte)] = ("%%%02X"):format(byte) end
 
@@ -40,7 +41,7 @@ local DERIVED = {
 local FIELDS = {
   cookie = function(request, name) return request:cookie(name) end,
   header = function(request, name) return request:header(name) end,
-  -- As it was sent, with its escapes.
+  -- Returns the parameter's value as it was sent, without decoding it.
   query = function(request, name)
     return ("&" .. request.original.query):match("&" .. name:gsub("%W", "%%%0") .. "=([^&]*)")
   end,
@@ -52,7 +53,7 @@ local function value_of(part, request)
   return request.original[part.variable] or DERIVED[part.variable](request)
 end
 
--- For the value of a header: nothing is escaped.
+-- Fills in a template for a header's value. Nothing is escaped.
 function template.fill(parts, request)
   local texts = {}
   for index, part in ipairs(parts) do
@@ -61,7 +62,8 @@ function template.fill(parts, request)
   return table.concat(texts)
 end
 
--- Behind a literal `?`, the characters of `query_class` in groups and variables are escaped.
+-- Fills in a template for a path or URL. If `query_class` is given, its characters are escaped in
+-- the groups and variables that come after a literal `?` in the template.
 function template.expand(parts, request, query_class)
   local texts, class = {}, "#"
   for index, part in ipairs(parts) do
@@ -76,8 +78,8 @@ function template.expand(parts, request, query_class)
   return template.escape(table.concat(texts))
 end
 
--- Splits `uri` into its path and its query, to which the request's is appended. As in nginx, a
--- template that ends with `?` drops the request's.
+-- Splits `uri` into path and query, and appends the request's query to that query. As in nginx, a
+-- template that ends with `?` drops the request's query instead.
 function template.with_query(uri, parts, request)
   local last, kept = parts[#parts], request.query
   if type(last) == "string" and last:find("%?$") then uri, kept = uri:sub(1, -2), "" end
