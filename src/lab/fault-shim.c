@@ -1,18 +1,24 @@
 /*
- * Simulates faults of a disk and a wall clock at run time, for one process: preloaded (LD_PRELOAD) into the Skein process of a
- * lab host. A control block, a file of one page that the lab writes and this maps, selects the faults
- * (src/faults/shim-control.ts has the same layout):
+ * Simulates faults of the disk and the wall clock for one process. This library is preloaded
+ * (LD_PRELOAD) into the Skein process of a lab host. The lab selects faults at run time by writing
+ * to the control block, a one-page file that this library maps into memory. Its layout, by byte
+ * offset (src/faults/shim-control.ts has the same):
  *
  *   0 magic u32 | 4 version u32 | 8 wall clock offset in ns i64
  *   16, 32, 48: sync, write, change: action u32 | errno i32 | delay in ms u32 | reserved u32
  *   64, 72, 80: number of calls of each kind affected by a fault, u64
  *
- * It also writes a journal, <block>.unsynced, with everything that a power cut may lose: every write with the bytes it
- * replaced, every change of names, and every sync. unsynced.ts reads it, and reverts unsynced changes.
+ * The shim also writes a journal, <block>.unsynced, of everything that a power cut could lose:
+ * every write with the bytes that it replaced, every change of a file name, and every sync.
+ * unsynced.ts reads the journal and reverts the changes that were not synced.
  *
- * sync: fsync and the like. write: writes to files. change: names and sizes of files (create, rename, remove, truncate).
- * Only files below SKEIN_FAULTS_BELOW are affected: log files elsewhere are still written.
- * Monotonic clocks are unchanged: real machines have wrong wall clocks, but no monotonic clocks that jump.
+ * There are three kinds of calls. "sync" is fsync and the like. "write" is a write to a file.
+ * "change" affects the name or size of a file (create, rename, truncate). A removal is journaled,
+ * but no fault affects it.
+ *
+ * Only files below SKEIN_FAULTS_BELOW are affected, so log files elsewhere are still written.
+ * Monotonic clocks are left alone: real machines have wrong wall clocks, but their monotonic clocks
+ * do not jump.
  */
 
 #define _GNU_SOURCE
@@ -63,7 +69,7 @@ struct record {
   uint32_t kind;
   /* Monotonic time in ns: orders the records of all processes of a host. */
   uint64_t at;
-  /* The file; for a change of names also the directory. */
+  /* The file's inode. For a change of a name, `directory` is the inode of its directory. */
   uint64_t inode;
   uint64_t directory;
   uint64_t offset;
@@ -75,10 +81,12 @@ struct record {
 
 enum { WROTE = 1, SYNCED = 2, RENAMED = 3, CREATED = 4, REMOVED = 5 };
 #define RECORD_MAGIC 0x6c6e726a /* "jrnl" */
-/* A larger journal is truncated: everything before counts as synced. */
+/* A journal that exceeds this size is emptied, so all earlier changes count as synced. */
 #define JOURNAL_BYTES_MAX (32 << 20)
 #define OLD_BYTES_MAX (64 << 20)
-/* The replacement or removal of a larger file counts as durable at once. */
+/*
+ * Replacing or removing a file above this size is not journaled, so it counts as durable at once.
+ */
 #define KEPT_BYTES_MAX (1 << 20)
 
 static volatile struct block *block;
@@ -141,7 +149,10 @@ static void nap(void) {
   nanosleep(&slice, NULL);
 }
 
-/* Applies the block's fault: 0 when the call may continue, -1 with errno when not. `end`: first byte after a write. */
+/*
+ * Applies the fault that the control block selects for this kind of call. Returns 0 if the call may
+ * continue, or -1 with errno set. `end` is the offset at which the write or the resized file ends.
+ */
 static int meet(int kind, int fd, off_t end) {
   volatile struct fault *fault = &block->faults[kind];
   struct stat info;
@@ -220,7 +231,7 @@ static void note_write(int fd, off_t offset, size_t length) {
   free(old);
 }
 
-/* After a sync that began at `began`. */
+/* Journals a successful sync that started at the time `began`. Returns `outcome` unchanged. */
 static int note_sync(int outcome, int fd, uint64_t began) {
   char path[4096];
   struct stat info;
@@ -246,7 +257,10 @@ static uint64_t directory_of(const char *path) {
   return inode_of(parent);
 }
 
-/* Returns `from`, a line feed, and the content of the file at `path`; to be freed. NULL when it is too large. */
+/*
+ * Returns a buffer with `from` and a line feed (if `from` is given), followed by the content of the
+ * file at `path`. The caller frees it. Returns NULL if the file is too large.
+ */
 static char *content_of(const char *path, const char *from, size_t *bytes) {
   size_t head = from ? strlen(from) + 1 : 0;
   struct stat info;
@@ -269,8 +283,9 @@ static char *content_of(const char *path, const char *from, size_t *bytes) {
 }
 
 /*
- * Called before the name is changed, as a kill may come right after; so a reader must check whether it was changed.
- * `old`: 1 if there was a file at `path` before, whose content is at the end of `more`.
+ * Journals a change of a file name. A rename or removal is journaled before it happens, because the
+ * process may be killed right after it. So the journal's reader must check whether it took place.
+ * `old` is 1 if a file existed at `path` before; that file's content is then at the end of `more`.
  */
 static void note_name(int kind, const char *path, uint64_t inode, uint64_t old, const void *more, size_t bytes) {
   struct record record = {.kind = kind, .at = now_ns(), .inode = inode, .old_size = old};
@@ -279,14 +294,20 @@ static void note_name(int kind, const char *path, uint64_t inode, uint64_t old, 
   note(record, path, more);
 }
 
-/* Before a write: 0 when it may continue. */
+/*
+ * Called before a write: applies the fault and journals the write. Returns 0 if the write may
+ * continue.
+ */
 static int meet_write(int fd, off_t at, size_t length) {
   if (meet_fd(WRITE, fd, at + length) < 0) return -1;
   if (block && fd > 2) note_write(fd, at, length);
   return 0;
 }
 
-/* After a write. With O_DSYNC or O_SYNC it ends in a sync, whose faults leave the bytes in the page cache. */
+/*
+ * Called after a write. With O_DSYNC or O_SYNC a write ends with a sync, so sync faults apply here.
+ * If that sync fails, the written bytes stay in the page cache.
+ */
 static ssize_t end_write(int fd, ssize_t written) {
   if (!block || written <= 0) return written;
   int flags = fcntl(fd, F_GETFL);
@@ -381,7 +402,7 @@ static void note_truncation(const char *path) {
   close(reader);
 }
 
-/* Opening for reading is no change; O_CREAT of an existing file is one. */
+/* Only an open with O_CREAT counts as a "change" for faults, even if the file already exists. */
 #define OPEN(name)                                                                  \
   int name(const char *path, int flags, ...) {                                      \
     REAL(name);                                                                     \
