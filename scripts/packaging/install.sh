@@ -1,6 +1,8 @@
 #!/bin/sh
-# Installs Skein with apt or dnf, which verify it against the key below, and founds or joins a cluster.
-# Nothing runs before the last line has been read, so a download that is cut short does nothing.
+# Installs Skein with apt or dnf, which verify the package against the key below. Optionally creates
+# or joins a cluster.
+# The braces make the shell read the whole script before it runs any of it, so a truncated download
+# does nothing.
 {
 set -eu
 umask 022
@@ -19,19 +21,21 @@ LOCK_SECONDS_MAX=600
 say() { echo "skein: $*" >&2; }
 fail() { say "$@"; exit 1; }
 
-# put <file> <text>: replaces a file in one step. apt and dnf pass over a name with this ending.
+# put <file> <text>: replaces a file atomically. The temporary file ends in .bak, because apt and
+# dnf ignore such files.
 put() {
   mkdir -p "${1%/*}"
   printf '%s\n' "$2" >"$1.bak" && sync --data "$1.bak" && mv "$1.bak" "$1"
 }
 
-# trust <file> <text>: as put. `distrust` undoes it.
+# trust <file> <text>: like put, but saves the old file so that `distrust` can restore it.
 trust() {
   if [ -e "$1" ]; then cp "$1" "$former/${1##*/}"; fi
   put "$1" "$2"
 }
 
-# distrust <files...>: a repository that cannot be verified would make every later update fail.
+# distrust <files...>: undoes `trust` and exits. If a repository that cannot be verified stayed
+# configured, every later update on this machine would fail.
 distrust() {
   for file; do
     if [ -e "$former/${file##*/}" ]; then put "$file" "$(cat "$former/${file##*/}")"; else rm -f "$file"; fi
@@ -39,7 +43,8 @@ distrust() {
   fail "the repository at $URL cannot be reached, or is not signed by this script's key; nothing was installed"
 }
 
-# At a first boot the system's own update may hold the lock, for which apt-get update does not wait.
+# On a machine's first boot, the system's own update may hold apt's lock. `apt-get update` does not
+# wait for that lock, so this function retries.
 apt_update() {
   waited=0
   until said=$(apt-get --quiet update "$@" 2>&1); do
@@ -60,18 +65,19 @@ URIs: $URL
 Suites: skein
 Components: main
 Signed-By: $keyring"
-  # apt would resume the download of an index that it has refused.
+  # Remove partial downloads. Otherwise apt would resume an index that it rejected earlier.
   rm -f /var/lib/apt/lists/partial/*_dists_skein_*
   apt_update --error-on=any --no-list-cleanup -o Dir::Etc::SourceList=$sources -o Dir::Etc::SourceParts=- ||
     distrust $sources $keyring
-  # What an interrupted run has left.
+  # Finish any installation that an interrupted run left incomplete.
   if [ -n "$(dpkg --audit; ls /var/lib/dpkg/updates)" ]; then
     dpkg --configure --pending || :
     apt_install --fix-broken || :
   fi
   if is_deb_installed skein; then return; fi
   apt_update || say 'not all repositories could be read; going on with the lists that apt has'
-  # It recommends the distribution's kernel, which a board may not boot.
+  # wireguard-tools recommends the distribution's kernel, which a single-board computer may be
+  # unable to boot. So install it first, without its recommendations.
   is_deb_installed wireguard-tools || apt_install --no-install-recommends wireguard-tools || :
   if [ -n "$version" ]; then apt_install "skein=$version"; else apt_install skein/skein; fi ||
     fail 'apt could not install the package'
@@ -92,7 +98,8 @@ skip_if_unavailable=1"
   set -- dnf --assumeyes --setopt=skein.skip_if_unavailable=0
   "$@" --repo=skein --refresh makecache || distrust $sources $keyring
   if rpm --quiet --query skein; then
-    # An interrupted run may have ended before the package's script.
+    # The package's post-install script creates this folder. If the folder is missing, an earlier
+    # run was interrupted before that script.
     [ -d /var/cache/skein ] || "$@" reinstall skein
     return
   fi
@@ -100,7 +107,7 @@ skip_if_unavailable=1"
     fail "dnf could not install the package. RHEL needs release 9.7 or later, and Docker's own repository for docker-ce or containerd.io"
 }
 
-# Only commands that are built into the shell see the token, so no list of processes has it.
+# Only shell builtins get the token as an argument, so it never appears in a process list.
 read_token() {
   if [ -n "$token_file" ]; then
     [ -r "$token_file" ] || fail "--token-file: cannot read $token_file"
@@ -127,7 +134,7 @@ main() {
       --version=*) version=${1#*=} ;;
       up | join) action=$1 ;;
       -h | --help) echo "$USAGE"; return ;;
-      # It is not quoted, since it may be a token.
+      # The message does not repeat the argument, because the argument may be a token.
       *) fail "unknown argument. $USAGE" ;;
     esac
     shift

@@ -1,4 +1,4 @@
-# What the scripts of the Debian package and of the rpm have in common.
+# Functions shared by the maintainer scripts of the Debian package and the scriptlets of the rpm.
 
 has_systemd() { [ -d /run/systemd/system ]; }
 reload_units() { if has_systemd; then systemctl --system daemon-reload || true; fi; }
@@ -7,16 +7,17 @@ remove_compile_caches() { rm -rf /var/cache/skein /var/cache/skein-witness /var/
 set_up() {
   install -d /etc/skein
   [ -d /etc/skein/manifests ] || install -d -m 700 /etc/skein/manifests
-  # No conffile: `skein up` writes to it, and dpkg would ask about that at every upgrade.
+  # config.yaml is not a conffile: `skein up` writes to it, and dpkg would then prompt about the
+  # change at every upgrade.
   [ -e /etc/skein/config.yaml ] || install -m 600 /usr/share/skein/config.yaml /etc/skein/config.yaml
   remove_compile_caches
   rm -rf /usr/lib/skein-removed
   install -d -m 700 /var/cache/skein
-  # The group by which a witness reaches its installer.
+  # Create the group that lets a witness connect to its installer's socket.
   if command -v systemd-sysusers >/dev/null; then systemd-sysusers skein.conf; fi
 }
 
-# restart_services <systemctl, or a wrapper of it>: containers go on meanwhile.
+# restart_services <systemctl, or a wrapper of it>: containers keep running during the restart.
 restart_services() {
   reload_units
   if has_systemd; then "$1" try-restart skein.service skein-witness.service || true; fi
@@ -26,12 +27,14 @@ welcome() {
   echo 'Skein is installed. Make a cluster with "sudo skein up", or join one with "sudo skein join <token>".'
 }
 
-# Next the old version's chunks are deleted, which the node may still load. The guard starts it again.
+# The package manager is about to delete the old version's code files (chunks), which the running
+# node may still load. So if the upgrade guard runs this upgrade, stop the node. The guard starts it
+# again afterwards.
 stop_for_guard() {
   if [ -n "${SKEIN_UPGRADE_GUARD-}" ]; then systemctl stop "${SKEIN_UPGRADE_SERVICE:-skein}.service" || true; fi
 }
 
-# end_node [--keep-data]: ends the witness, and the node with its pods and its network.
+# end_node [--keep-data]: stops the witness and the node, and removes the node's pods and network.
 end_node() {
   if has_systemd; then
     systemctl --quiet disable --now skein-witness.service || true
@@ -44,7 +47,7 @@ end_node() {
 }
 
 clean_up() {
-  # A guard that stayed could install the package again.
+  # Remove the upgrade guard. If it kept running, it could install the package again.
   guard=skein-upgrade-guard.service
   if has_systemd && [ -e /etc/systemd/system/$guard ]; then systemctl stop $guard || true; fi
   rm -rf /var/lib/skein-upgrade /var/lib/skein-witness-installer /etc/systemd/system/$guard /etc/systemd/system/multi-user.target.wants/$guard

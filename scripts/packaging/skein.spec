@@ -1,8 +1,9 @@
-# The files are staged, and their makers' builds stay unchanged.
+# The files are already built. Keep rpmbuild from stripping or changing the upstream binaries.
 %global debug_package %{nil}
 %global __os_install_post %{nil}
 %global _build_id_links none
-# The guard of an upgrade rebuilds the installed package with gzip, which every machine has.
+# Use gzip, because the upgrade guard rebuilds the installed package with it, and every machine has
+# that program.
 %global _binary_payload w6.gzdio
 %global _binary_filedigest_algorithm 8
 %global _buildhost skein
@@ -56,7 +57,7 @@ set -e
 [ "$1" = 0 ] || exit 0
 @SHARED@
 clean_up
-# The data stays, and the node needs its settings to come back.
+# The node's data is kept, so keep its settings too: the node needs them after a reinstallation.
 if [ -e /etc/skein/config.yaml.rpmsave ]; then mv /etc/skein/config.yaml.rpmsave /etc/skein/config.yaml; fi
 
 %posttrans
