@@ -62,7 +62,8 @@ export const PARTS: readonly Part[] = [
     return onBenchLab('benchui', 1, (lab) => benchConsole(lab, quick));
   }),
   part('memory', 'Many objects, many watches', async () => [
-    // A fresh node for each: memory that ten thousand connections leave must not count for pods.
+    // Use a fresh node for each, so that memory left over from ten thousand connections is not
+    // counted for the pods.
     ...(await onBenchLab('bench1', 1, benchWatches)),
     ...(await onBenchLab('bench1', 1, benchMemory)),
   ]),
@@ -88,7 +89,7 @@ export const PARTS: readonly Part[] = [
   part('fleet', 'Fleet: fail-over', async ({ quick }) =>
     (await import('./fleet/index.ts')).benchFleetFailover(quick),
   ),
-  // The last, since it takes over SIGINT and SIGTERM.
+  // This part must be last, because it takes over SIGINT and SIGTERM.
   part('kubernetes', 'The API beside kube-apiserver', kubernetes),
 ];
 

@@ -6,13 +6,16 @@ import { type Cost, type Pair, type Scale, verdictOf } from './verdict.ts';
 
 export type Reading = Partial<Record<keyof typeof FIGURES, number>>;
 
-/** What one turn of each program has measured. */
+/** The readings of one round, one for the checkout and one for the release. */
 export type Round = Record<keyof Pair, Reading>;
 
 type Figure = Scale & { readonly what: string; readonly unit: string };
 
 const RATE = { unit: 'a second', isMoreBetter: true };
-/** An election begins after a random time, and a run has time for few of them. */
+/**
+ * An election begins after a random timeout, and a run has time for only a few elections. So these
+ * figures are noisy, and get a wider limit.
+ */
 const ELECTION = { unit: 'ms', costMax: 1.5 };
 const FIGURES = {
   singleWriteRate: { what: 'creates, 1 client', ...RATE },
@@ -25,7 +28,7 @@ const FIGURES = {
   killPauseMs: { what: 'pause of writes: SIGKILL of the leader', ...ELECTION },
   powerCutPauseMs: { what: 'pause of writes: power cut of the leader', ...ELECTION },
   idleMib: { what: 'resident memory of an idle node', unit: 'MiB', costMax: 1.1 },
-  // One collection of garbage doubles the CPU time of a round.
+  // A single garbage collection doubles the CPU time of a round, so the limit is wider.
   idleCpuPercent: { what: 'CPU of an idle node', unit: '% of a core', costMax: 1.5 },
   firstStartMs: { what: 'first `skein up`, until the node is Ready', unit: 'ms' },
   restartMs: { what: 'restart, until the node is Ready', unit: 'ms' },
@@ -68,7 +71,7 @@ export function compareRounds(
   return { text: tableOf(head, rows), failures };
 }
 
-/** True if more rounds could decide a figure that these have measured. */
+/** True if any measured figure is too noisy for a verdict, so that more rounds could help. */
 export function isTooNoisy(rounds: readonly Round[]): boolean {
   return ENTRIES.some(
     ([name, figure]) => verdictOf(pairsOf(rounds, name), figure).kind === 'too noisy to tell',

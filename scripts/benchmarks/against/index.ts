@@ -17,8 +17,9 @@ import { type Side, type Sides, STAGES, type Stage } from './stages.ts';
 const SOURCE_PROGRAM = join(import.meta.dirname, '../../skein');
 const LABS = { checkout: 'against-new', release: 'against-old', emptyHost: 'against-up' };
 /**
- * The stages share what the build and the labs leave of `runMs`, so a slow machine has fewer rounds
- * rather than a longer run. A node has released the memory of its start after `restMs`.
+ * The stages share the part of `runMs` that is left after the build and the start of the labs. So a
+ * slow machine runs fewer rounds instead of taking longer. `restMs` is how long a node needs to
+ * release the memory that it used at startup.
  */
 const PACES = {
   full: { runMs: 550_000, restMs: 75_000, warmsUp: true },
@@ -53,7 +54,7 @@ async function startSides(
   cleanup: AsyncDisposableStack,
   programs: Record<keyof Sides, string>,
 ): Promise<Sides> {
-  // Also a lab that has come up only in part.
+  // Register the cleanup first, so that it also removes a lab that started only partly.
   for (const name of Object.values(LABS)) cleanup.defer(() => labDown(name, () => {}));
   const emptyHost = await startEmptyHost(LABS.emptyHost, programs.release);
   const startSide = async (side: keyof Sides): Promise<Side> => {
@@ -67,9 +68,9 @@ async function startSides(
 }
 
 /**
- * A stage that is too noisy to tell gets its time again, but only once: each further look at the
- * verdict would be another chance for a loss to pass. A stage that fails has no rounds: its figures
- * are not measured, and the others still are.
+ * Runs a stage. If its results are too noisy for a verdict, it gets the same time again, but only
+ * once: each further check would be another chance for a regression to pass by luck. A stage that
+ * fails returns no rounds, so its figures count as not measured, and the other stages still run.
  */
 async function runStage(stage: Stage, sides: Sides, forMs: number): Promise<Round[]> {
   const startMs = performance.now();

@@ -1,4 +1,7 @@
-/** The measurements of two programs. They use only the command line, the API, signals and /proc. */
+/**
+ * The measurements that compare a checkout with a release. They use only the command line, the API,
+ * signals and /proc.
+ */
 
 import { setTimeout as pause } from 'node:timers/promises';
 import type { ApiClient } from '../../../src/lab/chaos/api-client.ts';
@@ -18,7 +21,7 @@ import type { Reading, Round } from './figures.ts';
 /** One program, with its cluster of three nodes. */
 export type Side = {
   readonly program: string;
-  /** Both programs start a node on it in turn. */
+  /** A host without a running node, on which both programs start a node in turn. */
   readonly emptyHost: LabCluster;
   readonly lab: BenchLab;
   readonly cluster: LabCluster;
@@ -31,9 +34,9 @@ export type Stage = {
   readonly name: string;
   /** Its share of the run's time, relative to the other stages. */
   readonly weight: number;
-  /** The first rounds, which do not count: the runtime compiles what is hot. */
+  /** How many rounds at the start are not counted, because V8 is still compiling the hot code. */
   readonly warmUps: number;
-  /** It waits until the nodes have released the memory of their start. Default false. */
+  /** Whether to wait first until the nodes have released their startup memory. Default false. */
   readonly needsRest?: boolean;
   readonly measure: (sides: Sides, round: number) => Promise<Round>;
 };
@@ -42,7 +45,10 @@ type Turn = (side: Side, round: number) => Promise<Reading>;
 
 const IDLE_WINDOW_MS = 5000;
 const CLIENTS = 16;
-/** Each takes about half a second: the shorter a turn, the less the machine changes within a pair. */
+/**
+ * Each load takes about half a second. The shorter a measurement, the less the machine's speed can
+ * change between the two programs.
+ */
 const COUNTS = { singleWrites: 150, writes: 500, reads: 2000 };
 const PODS = '/api/v1/namespaces/default/pods';
 const POD_HOST = 'node1';
@@ -60,8 +66,9 @@ const POD_SPEC = {
 };
 
 /**
- * The order matters: the clusters come to rest during the starts, idle nodes have done nothing
- * before, and the objects of the requests slow down no restart.
+ * The order matters. The clusters settle while the stage `starts` runs. `idle` comes before any
+ * load on them. `requests` comes last, so that the objects it creates do not slow down the restarts
+ * in other stages.
  */
 export const STAGES: readonly Stage[] = [
   { name: 'starts', weight: 8, warmUps: 0, measure: inTurns(startNode) },
@@ -72,7 +79,10 @@ export const STAGES: readonly Stage[] = [
   { name: 'requests', weight: 6, warmUps: 6, measure: inTurns(writeAlone, write, read) },
 ];
 
-/** Who goes first alternates, so that a trend of the machine favours neither. */
+/**
+ * Measures the two programs one after the other. Which goes first alternates, so that a drift in
+ * the machine's speed favours neither.
+ */
 function inTurns(...turns: readonly Turn[]): Stage['measure'] {
   return async (sides, round) => {
     const readings: Round = { checkout: {}, release: {} };
@@ -102,7 +112,7 @@ async function startNode({ emptyHost, program }: Side): Promise<Reading> {
   return {
     firstStartMs: median(times.firstMs),
     restartMs: median(times.restartMs),
-    // The calls follow each other at once, so they count as one measurement.
+    // The calls run back to back, so they count as one measurement.
     statusMs: median(times.statusMs),
   };
 }
@@ -151,7 +161,7 @@ async function cutLeadersPower(side: Side): Promise<Reading> {
   };
 }
 
-/** In milliseconds. Leaves the cluster whole. */
+/** Returns how long `fault` interrupts writes, in milliseconds. Repairs the cluster afterwards. */
 async function pauseOfWrites(
   { cluster, client }: Side,
   fault: (leader: string) => Promise<unknown>,

@@ -1,18 +1,19 @@
 /**
- * Whether a checkout is worse than a release, from pairs of measurements. Pure.
+ * Decides from pairs of measurements whether a checkout is worse than a release. Pure.
  *
- * Each pair gives the logarithm of a ratio, in which the machine's speed of that moment cancels out.
- * Student's t bounds their trimmed mean (Tukey and McLaughlin, 1963), so that one turn which a
- * neighbour has disturbed neither raises an alarm nor hides a loss.
+ * Each pair gives the logarithm of a ratio, in which the machine's speed at that moment cancels
+ * out. The verdict uses a Student's t confidence interval for the trimmed mean of these logarithms
+ * (Tukey and McLaughlin, 1963). With trimming, a single measurement that other load has disturbed
+ * neither raises a false alarm nor hides a regression.
  */
 
 /** One figure of both programs, measured one right after the other. */
 export type Pair = { readonly checkout: number; readonly release: number };
 
 export type Scale = {
-  /** True of a rate, false of a time or a size. Default false. */
+  /** True for a rate, false for a time or a size. Default false. */
   readonly isMoreBetter?: boolean;
-  /** A pass must rule out this cost. Default 1.2. */
+  /** To pass, the cost's upper bound must be below this value. Default 1.2. */
   readonly costMax?: number;
 };
 
@@ -23,14 +24,18 @@ export type Verdict =
   | { readonly kind: 'not measured' }
   | { readonly kind: 'passed' | 'worse' | 'too noisy to tell'; readonly cost: Cost };
 
-/** Two clusters of one program differ for all their life, which their turns cannot show as noise. */
+/**
+ * A cost up to this value never counts as worse. Even two clusters of the same program differ by a
+ * constant amount, which repeated measurements cannot reveal as noise.
+ */
 const COST_TOLERATED = 1.05;
 const COST_MAX = 1.2;
-/** At each end. */
+/** The share of the values that is dropped at each end. */
 const TRIMMED_SHARE = 0.1;
 /**
- * Student's t, one-sided. `atLeast` is too high once in 200 times, since any of a dozen figures could
- * raise a false alarm. `atMost` is too low once in 20 times.
+ * One-sided quantiles of Student's t. `lower` is for 99.5%, so `atLeast` is too high once in 200
+ * times. It is that strict because any of a dozen figures could raise a false alarm. `upper` is for
+ * 95%, so `atMost` is too low once in 20 times.
  */
 const QUANTILES = [
   { degrees: 1, lower: 63.66, upper: 6.31 },
@@ -45,7 +50,9 @@ const QUANTILES = [
   { degrees: 30, lower: 2.75, upper: 1.7 },
 ] as const;
 
-/** A figure is not measured unless it has two pairs, and all its values are positive numbers. */
+/**
+ * The verdict is "not measured" unless there are at least two pairs, and all values are positive.
+ */
 export function verdictOf(pairs: readonly Pair[], scale: Scale = {}): Verdict {
   const { isMoreBetter = false, costMax = COST_MAX } = scale;
   const logs = pairs.map(
@@ -62,7 +69,7 @@ function costOf(logs: readonly number[]): Cost | undefined {
   const kept = logs.toSorted((a, b) => a - b).slice(trimmed, logs.length - trimmed);
   const t = QUANTILES.findLast(({ degrees }) => degrees < kept.length);
   if (t === undefined) return undefined;
-  // For the variance the trimmed values count as the nearest one that is kept.
+  // For the variance, each trimmed value is replaced by the nearest value that is kept.
   const [lowest, highest] = [Math.min(...kept), Math.max(...kept)];
   const clamped = logs.map((log) => Math.min(Math.max(log, lowest), highest));
   const centre = mean(clamped);

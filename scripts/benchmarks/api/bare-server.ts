@@ -1,6 +1,7 @@
 /**
- * The limit that Node sets on this machine, to measure the API against: an HTTPS server in a process of its own that reads
- * each request, parses its body and answers with the same bytes every time. It stores, checks and permits nothing.
+ * A baseline for the API benchmarks that shows what Node itself can do on this machine. It is an
+ * HTTPS server in its own process that reads each request, parses the body and always answers with
+ * the same bytes. It does no storage, validation or authorization.
  */
 
 import { type ChildProcess, fork } from 'node:child_process';

@@ -11,12 +11,14 @@ import { type LoadResult, type LoadTarget, runLoad } from '../common/http-load.t
 import { startBenchLab } from '../common/lab.ts';
 import { median, type Row } from '../common/report.ts';
 
-/** Of the flood, each with a request under way: more than its queues hold. */
+/**
+ * The flood's connections. Each has a request in flight, which is more than its queues can hold.
+ */
 const CONNECTIONS = 500;
 const PER_SECOND = 200;
 const GETS_PER_ROUND = 1000;
 const RISE_MS_MAX = 60_000;
-/** Before a measurement, until the server is done with opened or closed connections. */
+/** The wait before a measurement, so that the server is done with opened or closed connections. */
 const SETTLE_MS = 2_000;
 const BINDINGS = '/apis/rbac.authorization.k8s.io/v1/clusterrolebindings';
 const READERS = {
@@ -48,7 +50,7 @@ export async function benchFairness(quick: boolean): Promise<Row[]> {
     one.close(),
   );
   await client.json('node1', BINDINGS, { method: 'POST', body: READERS });
-  // Cold code would raise the idle value, and flatter the ratio.
+  // Warm up first. Cold code would raise the idle latency, and make the ratio look better.
   await runLoad(lab.target(0), { connections: 4, count: 20_000 }, get('calm'));
   const rounds: Round[] = [];
   while (rounds.length < (quick ? 3 : 7)) rounds.push(await measureRound(lab.target(0), client));

@@ -1,6 +1,7 @@
 /**
- * A hundred thousand pods of 2 kB on one node: what they take resident, held, listed and watched; how long a list of all
- * of them and a snapshot take and the event loop stands still meanwhile; and how soon the node is back with them after a kill.
+ * Measures one node with a hundred thousand pods of 2 kB: its resident memory while the pods are
+ * stored, listed and watched; how long a full list takes; how long a list or a snapshot blocks the
+ * event loop; and how soon the node serves the pods again after a kill.
  */
 
 import { readFile } from 'node:fs/promises';
@@ -13,13 +14,16 @@ import type { BenchLab } from '../common/lab.ts';
 import type { Row } from '../common/report.ts';
 
 const CONNECTIONS = 16;
-/** Text of one pod as stored. */
+/** The size of one pod as stored JSON. */
 const POD_BYTES = 2_000;
 const RESIDENT_MIB_GOAL = 700;
 const RESTART_SECONDS_GOAL = 5;
 const RESTART_DEADLINE_MS = 60_000;
 const SNAPSHOT_STALL_MS_GOAL = 20;
-/** Their median counts: anything else that stops the loop meanwhile is counted in. */
+/**
+ * The median of several snapshots is reported, because each measurement also includes anything else
+ * that blocks the event loop at the time.
+ */
 const SNAPSHOTS = 5;
 const SNAPSHOT_LOOK_MS = 50;
 const PODS = '/api/v1/namespaces/default/pods';
@@ -48,7 +52,9 @@ export function pod(index: number): string {
   });
 }
 
-/** All of the table's lines about memory. `lab` has one node and is used up. */
+/**
+ * Returns the table's rows about memory. `lab` must have one node, and cannot be reused afterwards.
+ */
 export async function benchMemory(lab: BenchLab, pods = 100_000): Promise<Row[]> {
   const target = lab.target(0);
   const before = await resident(await lab.skeinPid('node1'));
@@ -133,7 +139,7 @@ export async function takeSnapshot(socket: string): Promise<void> {
   }
 }
 
-/** GETs a path and reads the answer to its end; its text only if it is to be kept. */
+/** GETs a path and reads the whole response. `text` is filled in only if `keep` is true. */
 export function fetchAll(
   target: LoadTarget,
   path: string,

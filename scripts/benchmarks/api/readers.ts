@@ -1,4 +1,7 @@
-/** Read load on one node: a list of ten thousand pods, and a thousand watches that all hear of every change. */
+/**
+ * Read load on one node: a list of ten thousand pods, and a thousand watches that each receive
+ * every change.
+ */
 
 import { writeFile } from 'node:fs/promises';
 import type { TLSSocket } from 'node:tls';
@@ -11,18 +14,18 @@ import { openWatch, openWatches } from './watches.ts';
 const PODS = 10_000;
 const LISTS = 20;
 const WATCHES = 1_000;
-/** Watches on a connection of HTTP/2, where Go's clients share one. */
+/** The number of watches that share one HTTP/2 connection, as they do in Go's clients. */
 const STREAMS = 250;
 const EVENTS_PER_SECOND = 200;
 const WATCH_SECONDS = 10;
-/** Watches whose events are read one by one; of the others the bytes are counted. */
+/** How many watches have their events parsed. For the other watches, only bytes are counted. */
 const SAMPLES = 10;
 const DEADLINE_MS = 60_000;
 const CONFIG_MAPS = '/api/v1/namespaces/default/configmaps';
 const PODS_PATH = '/api/v1/namespaces/default/pods';
 const SENT = /"sent":"([\d.]+)"/g;
 
-/** Uses `lab` up: it has one node. */
+/** `lab` must have one node, and cannot be reused afterwards. */
 export async function benchReaders(lab: BenchLab): Promise<Row[]> {
   const target = lab.target(0);
   const pid = await lab.skeinPid('node1');
@@ -39,7 +42,7 @@ async function benchList(target: LoadTarget, pid: number): Promise<Row> {
   });
   const path = '/api/v1/pods';
   await fetchAll(target, path);
-  // Makes the kernel forget the highest mark (proc(5)).
+  // Reset the process's peak resident memory (proc(5)).
   await writeFile(`/proc/${pid}/clear_refs`, '5');
   const before = await resident(pid);
   const times: number[] = [];
@@ -54,7 +57,7 @@ async function benchList(target: LoadTarget, pid: number): Promise<Row> {
   };
 }
 
-/** Over as many connections by HTTP/1.1 as there are watches, or over fewer by HTTP/2. */
+/** Uses HTTP/1.1 if there is one connection for each watch, and HTTP/2 if there are fewer. */
 export async function benchWatching(target: LoadTarget, connections: number): Promise<Row> {
   const { text } = await fetchAll(target, CONFIG_MAPS, true);
   const revision = /"resourceVersion":"(\d+)"/.exec(text)?.[1] ?? '0';

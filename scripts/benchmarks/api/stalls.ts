@@ -1,6 +1,7 @@
 /**
- * The longest turn of the event loop, in CPU time, for the largest requests and workloads. They are
- * the test files that measure turns (test/support/longest-turn.ts), each run in a new process.
+ * Measures the longest turn of the event loop, in CPU time, under the largest requests and
+ * workloads. The workloads are the test files that measure turns (test/support/longest-turn.ts).
+ * Each file runs in a new process.
  */
 
 import { spawn } from 'node:child_process';
@@ -11,7 +12,7 @@ import { text } from 'node:stream/consumers';
 import type { TimedTurn } from '../../../test/support/longest-turn.ts';
 import { tableOf } from '../common/report.ts';
 
-/** The turns of one file, and the peer's time just before them. */
+/** The turns of one file, and the baseline time (see `peerMs`) measured just before them. */
 export type FileTurns = {
   readonly file: string;
   readonly peerMs: number;
@@ -20,7 +21,7 @@ export type FileTurns = {
 
 const ROOT = new URL('../../../', import.meta.url).pathname;
 const MEASURES = /^import \{ (measureTurns|askWithoutStall)\b/m;
-/** Longest time in which nobody else has a turn, whatever is asked. */
+/** The goal for the longest time that any request may block the event loop. */
 const GOAL_MS = 100;
 /** Leaves room for a garbage collection, and for code that is not compiled yet. */
 const LIMIT_MS = 2 * GOAL_MS;
@@ -64,7 +65,7 @@ export function pastLimit(measured: readonly FileTurns[]): string[] {
     );
 }
 
-/** The machine (`cores`), and the longest turn of each file. Pure. */
+/** The report's text: the machine (`cores`), and the longest turn of each file. Pure. */
 export function stallsSection(measured: readonly FileTurns[], cores: string): string {
   const count = measured.flatMap(({ turns }) => turns).length;
   return `Machine: ${cores}. Workloads: ${count}.\n\n${stallsTable(measured, 1)}`;
@@ -83,7 +84,10 @@ async function turnsOf(file: string): Promise<TimedTurn[]> {
   return lines.map((line) => JSON.parse(line) as TimedTurn);
 }
 
-/** The median CPU time of the least that any server does with a body of 1.2 MB. */
+/**
+ * The baseline: the median CPU time to parse and serialize 1.2 MB of JSON, which is the least that
+ * any server does with such a body.
+ */
 function peerMs(): number {
   const entries = Array.from({ length: 50_000 }, (_, n) => [`key-${n}`, `value ${n}`]);
   const document = JSON.stringify(Object.fromEntries(entries));

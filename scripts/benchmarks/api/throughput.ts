@@ -1,6 +1,6 @@
 /**
- * API throughput: 1000 ConfigMaps created, read, updated, patched, listed and deleted with 16 requests under way, beside what a bare
- * server of Node takes of the same requests.
+ * API throughput: 1000 ConfigMaps are created, read, updated, patched, listed and deleted, with 16
+ * requests in flight. The rates are compared with those of a bare Node server (bare-server.ts).
  */
 
 import { type LoadRequest, type LoadResult, runLoad } from '../common/http-load.ts';
@@ -9,15 +9,18 @@ import type { Row } from '../common/report.ts';
 import { type BareServer, startBareServer } from './bare-server.ts';
 
 const OBJECTS = 1000;
-/** How clients ask: Go's share one HTTP/2 connection, most others have one for each request under way. They take turns. */
+/**
+ * The ways in which clients connect. Go's clients share one HTTP/2 connection, and most others open
+ * a connection for each request in flight. The rounds alternate between the two ways.
+ */
 export const WAYS = [
   { name: 'one connection (HTTP/2)', connections: 1, streams: 16 },
   { name: '16 connections (HTTP/1.1)', connections: 16 },
 ];
 const LISTS = 300;
-/** Rounds before the measured ones: the runtime compiles what is hot. */
+/** Rounds that are not measured, so that V8 can compile the hot code. */
 const WARM_UP_ROUNDS = 10;
-/** Of each way; the median of them is told. */
+/** The measured rounds for each of WAYS. The median is reported. */
 const ROUNDS = 9;
 const PATH = '/api/v1/namespaces/default/configmaps';
 
@@ -113,7 +116,10 @@ export async function benchApi(lab: BenchLab, where: string, goals: ApiGoals): P
   }
 }
 
-/** The bare server is asked right after: a shared machine is not as fast a minute later. What it answers is no list. */
+/**
+ * Measures the bare server right after the API, because the speed of a shared machine changes
+ * within a minute. Lists are not compared, because the bare server cannot answer with a list.
+ */
 async function measure(phase: Phase, way: Way, lab: BenchLab, bare: BareServer): Promise<Measured> {
   const { verb, count, make } = phase;
   const options = { ...way, count };
@@ -125,7 +131,10 @@ async function measure(phase: Phase, way: Way, lab: BenchLab, bare: BareServer):
   return { result, bare: await runLoad(bare.target, options, make) };
 }
 
-/** The rates of these requests stand in the sections beside Kubernetes, so only the ratio is saved. */
+/**
+ * Saves only the ratio to the bare server, because the sections that compare with Kubernetes
+ * already have the rates of these requests.
+ */
 function figuresOf(rounds: readonly Measured[]): Pick<Row, 'measured' | 'absolute'> {
   const { result } = medianBy(rounds, (round) => round.result.perSecond);
   const { perSecond, p50Ms, p99Ms } = result;

@@ -1,6 +1,6 @@
 /**
- * Ten thousand watches on one node, over connections of their own: what each takes resident, how soon all of them have
- * been told of one change, and how long the event loop stands still meanwhile.
+ * Ten thousand watches on one node, each over its own connection. Measures the resident memory per
+ * watch, how soon all of them receive one change, and how long that blocks the event loop.
  */
 
 import { connect, type TLSSocket } from 'node:tls';
@@ -75,8 +75,9 @@ export async function benchWatches(lab: BenchLab, watches = WATCHES): Promise<Ro
 }
 
 /**
- * Watches of all ConfigMaps behind `revision` over one HTTP/2 connection, as one of Go's clients asks for them. `onData` is told
- * the number of the watch. By hand, for the same reason as below.
+ * Opens watches of all ConfigMaps from `revision` over one HTTP/2 connection, as a Go client does.
+ * `onData` gets the index of the watch. The protocol is written by hand, so that thousands of
+ * watches cost the client little.
  */
 export function openWatches(
   target: LoadTarget,
@@ -117,7 +118,10 @@ export function openWatches(
 const watchPath = (revision: string) =>
   `${CONFIG_MAPS}?watch=1&allowWatchBookmarks=true&resourceVersion=${revision}`;
 
-/** A watch of all ConfigMaps behind `revision`, by hand, so that thousands of them cost the client little. */
+/**
+ * Opens a watch of all ConfigMaps from `revision`. The request is written by hand, so that
+ * thousands of watches cost the client little.
+ */
 export function openWatch(
   target: LoadTarget,
   revision: string,

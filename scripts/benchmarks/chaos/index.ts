@@ -21,7 +21,7 @@ const NAMESPACE = '/api/v1/namespaces/shop';
 const EXPERIMENTS = '/apis/chaos-mesh.org/v1alpha1/namespaces/shop/networkchaos';
 const NODE_PORT = 30_080;
 const PROBE_EVERY_MS = 10;
-/** Just below the delay. */
+/** A handshake that takes longer counts as disturbed. This is just below the injected delay. */
 const DISTURBED_MS = 95;
 const DEADLINE_MS = 60_000;
 const FAULTS = {
@@ -140,7 +140,7 @@ function probeOf(host: string): Probe {
   };
 }
 
-/** Each gives up before TCP would repeat a lost packet. */
+/** Sends `count` probes. Each times out before TCP would retransmit a lost packet. */
 async function sample(
   probe: Probe,
   count: number,
@@ -151,7 +151,9 @@ async function sample(
   return Promise.all(attempts);
 }
 
-/** The time from now to the first of `inRow` probes in a row whose result is wanted. */
+/**
+ * Returns the time from now until the first of `inRow` consecutive probes that satisfy `isWanted`.
+ */
 async function changeMs(
   probe: Probe,
   isWanted: (ms: number | undefined) => boolean,

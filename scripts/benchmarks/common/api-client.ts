@@ -1,4 +1,7 @@
-/** A client of the Kubernetes API that treats every server alike, and waits with watches. */
+/**
+ * A client of the Kubernetes API that works the same with Skein and with kube-apiserver. It uses
+ * watches to wait for a state.
+ */
 
 import { once } from 'node:events';
 import type { IncomingMessage } from 'node:http';
@@ -164,14 +167,14 @@ export class ApiClient {
       }
       throw new StatusError('ended', 'the watch ended');
     } finally {
-      // The end of a response that nobody reads any more is reported as an error.
+      // Destroying an unfinished response emits an error, which is ignored.
       input.on('error', () => {}).destroy();
     }
   }
 
   /**
-   * Polls a document that cannot be watched until it contains `word`. One that has not changed is
-   * not sent again. The server need not listen yet.
+   * Polls a document that cannot be watched until it contains `word`. It uses ETags, so the server
+   * does not send an unchanged document again. The server need not be listening yet.
    */
   async pollUntil(path: string, word: string): Promise<void> {
     const signal = AbortSignal.timeout(this.#deadlineMs);

@@ -6,7 +6,7 @@ import { PEER_PROGRAMS, type PeerProgram } from '../network/part.ts';
 import type { Part, PartOptions } from './part.ts';
 
 export type Asked = {
-  /** In the order of the table. */
+  /** The selected parts, in the order of the list in parts.ts. */
   readonly parts: readonly Part[];
   /** The release to compare with. */
   readonly against: ReleaseName | undefined;

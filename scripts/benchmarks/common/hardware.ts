@@ -1,4 +1,7 @@
-/** The hardware baseline of the other figures: one fdatasync, one round trip, its cores. */
+/**
+ * Measures the hardware as a baseline for the other figures: the time of one fdatasync, the time of
+ * one network round trip, and the cores.
+ */
 
 import { constants } from 'node:fs';
 import { mkdtemp, open, rm } from 'node:fs/promises';
@@ -8,7 +11,7 @@ import type { BenchHosts } from './hosts.ts';
 
 export type Hardware = {
   readonly cores: string;
-  /** Overwrite 4 KiB of a file that is there, and make it durable. */
+  /** The time to overwrite 4 KiB of an existing file and make the write durable. */
   readonly syncMs: { readonly p50: number; readonly p99: number };
   /** One byte there and back over TCP, between the machine and a host of the lab. */
   readonly roundTripMs: { readonly p50: number; readonly p99: number };
@@ -19,7 +22,7 @@ const ROUND_TRIPS = 2_000;
 const ECHO_PORT = 7100;
 const ECHO = `require('net').createServer({ noDelay: true }, (s) => s.pipe(s)).listen(${ECHO_PORT}, '0.0.0.0')`;
 
-/** Measures on the hosts' disk and wire. */
+/** Measures the disk and the network that the hosts use. */
 export async function measureHardware(lab: BenchHosts): Promise<Hardware> {
   return {
     cores: describeCores(),
@@ -34,7 +37,7 @@ export function describeCores(): string {
   return `${availableParallelism()} cores (${model})`;
 }
 
-/** Its cores and its load, for the end of a run. */
+/** Describes the machine's cores and load average. Call it at the end of a run. */
 export function describeMachine(): string {
   return `${describeCores()}, load average ${loadavg()[0]?.toFixed(0)} at the end`;
 }
@@ -93,7 +96,7 @@ async function measureRoundTrip(lab: BenchHosts): Promise<Hardware['roundTripMs'
   }
 }
 
-/** The echo takes a moment to listen. */
+/** Connects to the echo server, with retries, because the server needs a moment to start. */
 async function dial(host: string): Promise<ReturnType<typeof connect>> {
   for (let attempt = 0; ; attempt++) {
     const socket = connect({ host, port: ECHO_PORT, noDelay: true });

@@ -16,7 +16,7 @@ type Headline = {
 
 const PAGE = 'docs/reference/benchmarks.md';
 const FIRST_FIGURE = /^(.*?)(?:, | \(|$)/;
-/** The last ratio of a cell: a cell with several peers has a release first. */
+/** The last ratio in a cell. A cell with several comparisons has the one with a release first. */
 const LAST_RATIO = /.*\((\d+\.\d+ x)\)/;
 const BESIDE_KUBERNETES = { section: 'Three nodes beside Kubernetes', column: 3 };
 const BESIDE_ETCD = { section: 'Consensus and store beside etcd', column: 3 };

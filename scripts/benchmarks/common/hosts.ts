@@ -1,6 +1,7 @@
 /**
- * Hosts for a measurement: network namespaces on a lab's bridge and a directory each, all on the disk that holds labs. No
- * Docker, no Skein node: what runs there is the measurement's own.
+ * Bare hosts for a measurement. Each is a network namespace on a lab's bridge, and a directory on
+ * the disk that holds the labs. They run neither Docker nor a Skein node, only what the measurement
+ * starts.
  */
 
 import { type ChildProcess, spawn } from 'node:child_process';
@@ -14,7 +15,7 @@ import { PROCESS_NICE } from '../../../src/lib/linux/thread-priority.ts';
 
 const CLOCK_TICKS_PER_SECOND = 100;
 
-/** A program on a host. Its standard streams go to a log file; `pid` is the machine's. */
+/** A program on a host. Its output goes to a log file. `pid` is its process id on the machine. */
 export type Running = {
   readonly pid: number;
   readonly ended: Promise<void>;
@@ -33,7 +34,7 @@ export type BenchHosts = {
   end(): Promise<void>;
 };
 
-/** Makes `count` hosts under the lab name `name`; remains of an earlier run go first. */
+/** Creates `count` hosts under the lab name `name`. First removes what an earlier run has left. */
 export async function startBenchHosts(name: string, count: number): Promise<BenchHosts> {
   const quiet = () => {};
   await labDown(name, quiet);
@@ -67,7 +68,7 @@ export async function startOnHost(
   env: NodeJS.ProcessEnv = {},
 ): Promise<Running> {
   const log = await open(`${host.dir}/${program}.log`, 'a', 0o600);
-  // Executes the program in its own place, so that the process's id is the program's.
+  // `ip netns exec` replaces itself with the program, so the child's pid is the program's.
   const child = spawn('ip', ['netns', 'exec', host.netns, ...command], {
     stdio: ['ignore', log.fd, log.fd],
     env: { ...process.env, ...env },
@@ -77,22 +78,27 @@ export async function startOnHost(
 }
 
 /**
- * Returns `command` with the priority that a node takes for itself, or with the value `nice`. It gets
- * a session of its own, since the kernel may weigh sessions against each other.
+ * Wraps `command` so that it runs with the same priority as a Skein node, or with the given `nice`
+ * value. It gets its own session, because the kernel may share CPU time by session (autogroup).
  */
 export function withPriorityOfNode(command: readonly string[], nice = PROCESS_NICE): string[] {
   const script = `echo ${PROCESS_NICE} 2>/dev/null >/proc/self/autogroup; exec nice -n ${nice} "$@"`;
   return ['setsid', 'sh', '-c', script, 'sh', ...command];
 }
 
-/** Seconds that processes and the programs they ran have computed so far, as the kernel counts them: in hundredths. */
+/**
+ * Returns the CPU seconds that the processes and their finished children have used so far. The
+ * kernel counts them in hundredths of a second.
+ */
 export async function cpuSecondsOf(pids: readonly number[]): Promise<number> {
   let ticks = 0;
   for (const pid of pids) ticks += parseCpuTicks(await readFile(`/proc/${pid}/stat`, 'utf8'));
   return ticks / CLOCK_TICKS_PER_SECOND;
 }
 
-/** What the host of a process has received and sent, with the headers of all layers. */
+/**
+ * Returns the bytes that the host of process `pid` has received and sent, including all headers.
+ */
 export async function linkBytes(pid: number): Promise<number> {
   const lines = (await readFile(`/proc/${pid}/net/dev`, 'utf8')).split('\n');
   const cells = lines.map((line) => line.trim().split(/[:\s]+/)).find(([name]) => name === 'eth0');

@@ -1,7 +1,7 @@
 /**
- * A lean HTTPS load generator: a fixed number of keep-alive connections with a fixed number of requests under way. It
- * does as little as possible per request, so that on a machine shared with the server it is the server that
- * is measured.
+ * A lean HTTPS load generator: a fixed number of keep-alive connections with a fixed number of
+ * requests in flight. It does as little as possible per request, so that it does not become the
+ * bottleneck on a machine that it shares with the server.
  */
 
 import { connect, type TLSSocket } from 'node:tls';
@@ -38,10 +38,13 @@ export type LoadResult = {
 
 export type LoadOptions = {
   readonly connections: number;
-  /** Requests under way on each connection, by HTTP/2. Default: one, by HTTP/1.1. */
+  /** Requests in flight on each connection, over HTTP/2. Default: one request, over HTTP/1.1. */
   readonly streams?: number;
   readonly count: number;
-  /** Requests begin at this rate, as far as connections are free. Default: as soon as the one before is answered. */
+  /**
+   * Starts requests at this rate, if a connection is free. Default: as soon as the previous request
+   * is answered.
+   */
   readonly perSecond?: number;
 };
 

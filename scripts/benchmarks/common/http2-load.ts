@@ -1,4 +1,7 @@
-/** The load generator's HTTP/2: one connection with many requests under way, as Go's clients have it. */
+/**
+ * The load generator's HTTP/2 client: one connection with many requests in flight, like Go's
+ * clients.
+ */
 
 import { connect, type TLSSocket } from 'node:tls';
 import type { LoadRequest, LoadTarget } from './http-load.ts';

@@ -1,4 +1,7 @@
-/** A lab for measurements: brought up fresh, images loaded, its API reached with the administrator's certificate. */
+/**
+ * A lab for measurements: started fresh, with images loaded, and with the administrator's
+ * certificate for its API.
+ */
 
 import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -35,7 +38,9 @@ export type BenchLabOptions = {
   readonly images?: boolean;
   /** The `skein` that the hosts run. Default: that of this checkout. */
   readonly program?: string;
-  /** Of all hosts. containerd is that of the tests. Default docker. */
+  /**
+   * The container runtime of all hosts. For containerd, the tests' version is used. Default docker.
+   */
   readonly runtime?: RuntimeName;
   /** Default auto. */
   readonly ociRuntime?: OciRuntimeChoice;
@@ -48,7 +53,7 @@ type Kubeconfig = {
 
 const decode = (text: string): string => Buffer.from(text, 'base64').toString('utf8');
 
-/** Starts lab `name` with `nodes` hosts; an old one of that name goes down first. */
+/** Starts the lab `name` with `nodes` hosts. First removes an existing lab of that name. */
 export async function startBenchLab(
   name: string,
   nodes: number,

@@ -10,7 +10,10 @@ export type Runtime = {
 
 const LAUNCHER = new URL('../../skein', import.meta.url);
 
-/** As for a node with more than 1 GiB. Throws if the launcher has changed so that its flags are not found. */
+/**
+ * Returns the flags and variables for a machine with more than 1 GiB of memory. Throws if the
+ * launcher has changed so that its flags are not found.
+ */
 export async function launcherRuntime(): Promise<Runtime> {
   const text = await readFile(LAUNCHER, 'utf8');
   const flags = ['heap', 'code'].flatMap((name) => {

@@ -1,4 +1,7 @@
-/** Rows with a limit: times that the product promises. A run that misses one exits with 1. */
+/**
+ * Table rows for figures that have a limit, which the product promises to meet. A run that misses a
+ * limit exits with 1.
+ */
 
 import { LOOP_CPU_MS_MAX, longStalls } from '../../../src/lab/access.ts';
 import type { StallFacts } from '../../../src/lib/event-loop/loop-watch.ts';
@@ -6,7 +9,9 @@ import type { Row } from './report.ts';
 
 export type Limit = { readonly medianMs?: number; readonly worstMs?: number };
 
-/** Puts the median and the worst of `timesMs` beside their limits. No time at all is a miss. Pure. */
+/**
+ * Puts the median and the worst of `timesMs` beside their limits. An empty list is a miss. Pure.
+ */
 export function limitRow(what: string, timesMs: readonly number[], limit: Limit): Row {
   const sorted = timesMs.map(Math.round).sort((a, b) => a - b);
   const [median = Number.NaN, worst = Number.NaN] = [sorted[sorted.length >> 1], sorted.at(-1)];
@@ -32,7 +37,7 @@ export function atMost(what: string, value: number, limit: number, unit: string)
   return { what, measured, goal: `limit: ${limit} ${unit}`, isMissed: !(value <= limit) };
 }
 
-/** The longest stall that the code of a lab's nodes has caused since its start, in CPU time. */
+/** The row for the longest event loop stall of a lab's nodes since the lab started, in CPU time. */
 export async function stallRow(lab: string, during: string): Promise<Row> {
   const stalls = (await longStalls(lab, 0)).map((line) => JSON.parse(line) as StallFacts);
   return longestStallRow(stalls, during);

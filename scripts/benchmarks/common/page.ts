@@ -1,6 +1,7 @@
 /**
- * docs/reference/benchmarks.md. Each section begins with its method, written by hand. A run replaces
- * what follows, from the line "Command: ..." on, and then the figures of README.md (headlines.ts).
+ * Updates docs/reference/benchmarks.md. Each section begins with a description of its method, which
+ * is not generated. A run replaces the rest of the section, from the line "Command: ..." on, and
+ * then the figures of README.md (headlines.ts).
  */
 
 import { readFile, writeFile } from 'node:fs/promises';
@@ -29,7 +30,10 @@ export async function saveResults(heading: string, results: Results): Promise<vo
   await writeFile(README, withHeadlines(await readFile(README, 'utf8'), page));
 }
 
-/** `page` with new results under `heading`; the method stays, the unsaved columns go. Pure. */
+/**
+ * Returns `page` with new results under `heading`. Keeps the section's method, and drops the
+ * columns that match UNSAVED. Pure.
+ */
 export function withResults(page: string, heading: string, { part, text }: Results): string {
   const [method = ''] = sectionOf(page, heading).split(RESULTS);
   const command = `Command: \`scripts/bench ${part}\`, version ${VERSION}.`;

@@ -20,11 +20,14 @@ export type Report = {
 };
 
 export type Part = {
-  /** Its arguments of `scripts/bench`. The first word alone selects all that begin with it. */
+  /**
+   * The arguments of `scripts/bench` that select this part. The first word alone selects all parts
+   * that begin with that word.
+   */
   readonly command: string;
   /** Its section of docs/reference/benchmarks.md. */
   readonly heading: string;
-  /** Removes all that it started. Throws if it cannot measure. */
+  /** Runs the part, and removes everything that it started. Throws if it cannot measure. */
   readonly measure: (options: PartOptions) => Promise<readonly Row[] | Report>;
 };
 

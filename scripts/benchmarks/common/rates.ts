@@ -1,16 +1,20 @@
-/** The cells of a row that compares Skein's rate with a peer's, from rounds in turns. Pure. */
+/**
+ * The cells of a row that compares Skein's rate with a peer's. In each round, the two products were
+ * measured one after the other. Pure.
+ */
 
 import { median } from './report.ts';
 
-/** One product's turn. `cpuMs` is the CPU time of all its processes for each request. */
+/** One measurement of one product. `cpuMs` is the CPU time of all its processes per request. */
 export type Rate = { readonly perSecond: number; readonly p99Ms: number; readonly cpuMs: number };
 
 /** The heads of the cells of `rateCells`. */
 export const rateHeads = (peer: string): string[] => [peer, 'Skein', 'rate', 'CPU time'];
 
 /**
- * Returns the medians of the peer and of Skein, the ratio of their rates, and the ratio of their CPU
- * times. Both lists are in the order of the rounds, whose lowest and highest ratio are given too.
+ * Returns the medians of the peer and of Skein, the ratio of their rates, and the ratio of their
+ * CPU times. The rate's cell also has the lowest and highest ratio of a single round, so both lists
+ * must be in the order of the rounds.
  */
 export function rateCells(theirs: readonly Rate[], ours: readonly Rate[]): string[] {
   const [their, our] = [medianRate(theirs), medianRate(ours)];

@@ -3,7 +3,7 @@
 export type Row = {
   readonly what: string;
   readonly measured: string;
-  /** Another program in the same run. */
+  /** The figure of the program that Skein is compared with, from the same run. */
   readonly peer?: string;
   /** Printed, but not saved. */
   readonly goal: string;
@@ -11,11 +11,14 @@ export type Row = {
   readonly isMissed?: boolean;
   /** Where the profiler has found the time spent. Printed, but not saved. */
   readonly profile?: string;
-  /** The figure behind a ratio, if another section has that figure. Printed, but not saved. */
+  /**
+   * The absolute figure behind a ratio. It is printed but not saved, because another section has
+   * that figure.
+   */
   readonly absolute?: string;
 };
 
-/** The table of a part. It has each optional column if a row has a cell for it. */
+/** The table of a part. An optional column appears only if some row has a value for it. */
 export function rowsTable(rows: readonly Row[]): string {
   const columns = (['peer', 'absolute', 'profile'] as const).filter((column) =>
     rows.some((row) => row[column] !== undefined),

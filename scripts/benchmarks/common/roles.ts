@@ -1,8 +1,8 @@
-/** Who leads a lab, and who votes. */
+/** Finds the Raft leader, voters and learners of a lab. */
 
 import { labStatus } from '../../../src/lab/index.ts';
 
-/** Names of hosts. `voters` is without the leader. */
+/** Names of hosts. `voters` does not include the leader. */
 export type Roles = {
   readonly leader: string;
   readonly voters: readonly string[];

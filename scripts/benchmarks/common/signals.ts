@@ -3,9 +3,9 @@
 const SIGNALS = ['SIGINT', 'SIGTERM'] as const;
 
 /**
- * Calls `end` once: when the result is disposed, or earlier at SIGINT or SIGTERM. After a signal the
- * process exits with 1 instead of completing the disposal. The interrupted part fails as soon as its
- * servers are gone, and the next part would otherwise start a lab just before that exit.
+ * Calls `end` once: when the result is disposed, or earlier on SIGINT or SIGTERM. After a signal,
+ * the process exits with 1 instead of completing the disposal. Otherwise the interrupted part would
+ * fail as soon as its servers are gone, and the next part would start a lab just before the exit.
  */
 export function endAtDisposalOrSignal(end: () => Promise<void>): AsyncDisposable {
   let ending: Promise<void> | undefined;

@@ -1,6 +1,7 @@
 /**
- * As much of HTTP/2, gRPC and etcd's KV messages as two calls take, written and read by hand: the client that measures must
- * cost little beside what it measures, and both products get the very same bytes. What it does not know it ignores.
+ * A minimal implementation of HTTP/2, gRPC and etcd's KV messages, just enough for the calls that
+ * the benchmarks make. It uses no library, so that the measuring client costs little and both
+ * products get exactly the same bytes. Anything unknown is ignored.
  */
 
 /** RFC 9113, section 6. */
@@ -15,7 +16,7 @@ export const FRAME = {
 } as const;
 export const FLAG = { ack: 1, endStream: 1, endHeaders: 4 } as const;
 const FRAME_HEADER_BYTES = 9;
-/** Largest frame without asking for more; a message must fit. */
+/** HTTP/2's default maximum frame size. A message must fit into one frame. */
 export const FRAME_BYTES_MAX = 16_384;
 const WINDOW_MAX = 2 ** 31 - 1;
 const WINDOW_INITIAL = 65_535;
@@ -41,8 +42,9 @@ export function encodeFrame(type: number, flags: number, stream: number, payload
 }
 
 /**
- * Settings that neither side has to think about windows with: each stream and the connection get the largest.
- * @param options.headerTableBytes what the other side may remember of headers; default 4096, as the RFC has it.
+ * Returns the frames that open a connection. They set the largest flow control windows for the
+ * connection and each stream, so that flow control can be ignored.
+ * @param options.headerTableBytes the size of the peer's HPACK table; default 4096, as in the RFC.
  */
 export function openingFrames({ headerTableBytes = 4096 } = {}): Buffer {
   const settings = Buffer.alloc(12);
@@ -67,9 +69,12 @@ export function replyTo({ type, flags, payload }: Frame): Buffer | undefined {
 }
 
 export type FrameReaderOptions = {
-  /** Bytes before the first frame: the preface, at the answering side. Default 0. */
+  /** Bytes to skip before the first frame. A server skips the client's preface. Default 0. */
   readonly skip?: number;
-  /** Hand data on as it comes, in pieces of frames, of which only the last has the flags. Default false. */
+  /**
+   * Passes on the payload of a DATA frame in pieces, as it arrives. Only the last piece has the
+   * frame's flags. Default false.
+   */
   readonly pieces?: boolean;
 };
 
@@ -78,7 +83,9 @@ export class FrameReader {
   readonly #pieces: boolean;
   #rest: Buffer = Buffer.alloc(0);
   #skip: number;
-  /** The frame of data whose pieces are coming, and how many bytes are still to come. */
+  /**
+   * The DATA frame that is being received in pieces, and how many of its bytes are still to come.
+   */
   #open: { readonly flags: number; readonly stream: number; left: number } | undefined;
 
   constructor({ skip = 0, pieces = false }: FrameReaderOptions = {}) {
@@ -113,7 +120,7 @@ export class FrameReader {
     this.#rest = bytes.subarray(at);
   }
 
-  /** Hands on what there is of the open frame, and answers where that ends. */
+  /** Passes on the available bytes of the open frame, and returns the offset after them. */
   #piece(bytes: Buffer, at: number, onFrame: (frame: Frame) => void): number {
     const open = this.#open;
     if (open === undefined) return at;
@@ -134,7 +141,10 @@ export const CALLS = {
 } as const;
 export type Call = keyof typeof CALLS;
 
-/** HPACK without a table of its own (RFC 7541, section 6.2.2): the same block for every request of a call. */
+/**
+ * Encodes the headers without HPACK's dynamic table (RFC 7541, section 6.2.2), so every request of
+ * a call has the same bytes.
+ */
 export function requestHeaders(call: Call): Buffer {
   return Buffer.concat([
     Buffer.from([0x83, 0x86]), // :method POST, :scheme http
@@ -147,7 +157,9 @@ export function requestHeaders(call: Call): Buffer {
 
 export type RequestHead = {
   readonly method: string;
-  /** At most 126 characters, as all values here. */
+  /**
+   * At most 126 characters, like every header value here, since lengths are encoded in one byte.
+   */
   readonly path: string;
   readonly contentType?: string;
   readonly accept?: string;
@@ -170,13 +182,16 @@ export function requestHead(authority: string, request: RequestHead): Buffer {
   return Buffer.concat(parts);
 }
 
-/** Of RFC 7541's appendix A, from index 8 on. */
+/** The statuses in HPACK's static table (RFC 7541, appendix A), from index 8 on. */
 const INDEXED_STATUS = [200, 204, 206, 304, 400, 404, 500];
 
-/** The code of an answer whose server uses no table of its own. It comes first (RFC 9113, 8.3). */
+/**
+ * Decodes a response's status, which is its first header (RFC 9113, 8.3). The server must not use
+ * HPACK's dynamic table.
+ */
 export function statusOf(headers: Buffer): number {
   let at = 0;
-  // The news that the table is empty.
+  // Skip any dynamic table size updates.
   while (((headers[at] ?? 0) & 0xe0) === 0x20) at++;
   const first = headers[at] ?? 0;
   if (first >= 0x80) return INDEXED_STATUS[first - 0x88] ?? 0;
@@ -185,7 +200,7 @@ export function statusOf(headers: Buffer): number {
   return Number(length < 0x80 ? value.toString('latin1') : huffmanDigits(value, 3));
 }
 
-/** Digits in appendix B's code: 0 to 2 have five bits, the others six. */
+/** Decodes digits in HPACK's Huffman code (appendix B): 0 to 2 have five bits, the others six. */
 function huffmanDigits(bytes: Buffer, count: number): string {
   let bits = '';
   for (const byte of bytes) bits += byte.toString(2).padStart(8, '0');
@@ -236,7 +251,10 @@ export function numberField(field: number, value: number): Buffer {
   return Buffer.from([field << 3, ...varint(value)]);
 }
 
-/** The fields of a message by number; the last of each wins. Numbers beyond 2^53 lose their last bits, alike for equal ones. */
+/**
+ * Returns a protobuf message's fields by number. If a field repeats, the last value wins. Numbers
+ * above 2^53 lose their low bits, but equal numbers stay equal.
+ */
 export function readFields(message: Buffer): Map<number, Buffer | number> {
   const fields = new Map<number, Buffer | number>();
   let at = 0;

@@ -1,6 +1,7 @@
 /**
- * Consensus and store beside etcd, in one run: the same hosts, disks and client. A group of each
- * product runs, and the two get each load in turns. Both are sent the same bytes.
+ * Compares Skein's consensus and store with etcd in one run, with the same hosts, disks and client.
+ * A group of each product is running, and the two get each load in turn. Both are sent the same
+ * bytes.
  */
 
 import { etcdVersion } from '../common/etcd.ts';
@@ -52,7 +53,7 @@ type Scene = ConsensusBenchOptions & {
   stage: AsyncDisposableStack;
 };
 
-/** Measures what `plan` names. Everything that it starts ends with it. */
+/** Measures what `plan` names. Stops everything that it started before it returns. */
 export async function measureConsensus(
   plan: Plan,
   options: ConsensusBenchOptions,
@@ -100,7 +101,7 @@ async function measureStages(scene: Scene): Promise<ConsensusFigures> {
   };
 }
 
-/** Gives each host a slow disk. Throws if a way to sync escapes the delay. */
+/** Gives each host a slow disk. Throws if fdatasync or O_DSYNC is not slowed down. */
 async function mountSlowDisks(scene: Scene): Promise<{ disks: string[]; syncs: SlowSyncs }> {
   const disks: string[] = [];
   while (disks.length < scene.lab.hosts.length) {

@@ -1,4 +1,7 @@
-/** Clients of etcd's KV interface that measure: each has a connection of its own and one request in flight. */
+/**
+ * Load-generating clients of etcd's KV interface. Each has its own connection and one request in
+ * flight.
+ */
 
 import { connect, type Socket } from 'node:net';
 import {
@@ -18,7 +21,7 @@ import {
 
 export type Endpoint = { readonly host: string; readonly port: number };
 
-/** A member's status: ids are only good for comparison. */
+/** A member's status. The ids may be rounded, so use them only to compare with each other. */
 export type KvStatus = { readonly member: number; readonly leader: number };
 
 const CONNECT_MS = 2_000;
@@ -137,12 +140,12 @@ export async function statusOf(endpoint: Endpoint): Promise<KvStatus | undefined
 export type KvLoad = {
   readonly call: 'put' | 'get';
   readonly clients: number;
-  /** Ends then, or when `requests` are answered. Default: no end. */
+  /** The load ends after `seconds`, or when `requests` are answered. Default: no end. */
   readonly seconds?: number;
   readonly requests?: number;
   /** Default 256. */
   readonly valueBytes?: number;
-  /** Requests go to this many keys, which a get expects to be there. Default 1000. */
+  /** The requests are spread over this many keys. For gets, the keys must exist. Default 1000. */
   readonly keys?: number;
 };
 
@@ -194,12 +197,12 @@ export async function runKvLoad(
   };
 }
 
-/** Keys of one length, so that requests differ in nothing else. */
+/** All keys have the same length, so that all requests have the same size. */
 export function keyOf(number: number): Buffer {
   return Buffer.from(`/bench/${String(number).padStart(8, '0')}`, 'latin1');
 }
 
-/** Does not compress, and no two are alike. */
+/** Returns a value that does not compress, and is different for each `number`. */
 export function payloadOf(number: number, bytes: number): Buffer {
   const value = Buffer.alloc(bytes, NOISE.subarray((number * 31) % (NOISE.length / 2)));
   value.writeUInt32LE(number % 2 ** 32, 0);

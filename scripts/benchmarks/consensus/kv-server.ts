@@ -1,6 +1,7 @@
 /**
- * Serves a store by etcd's KV interface to the clients of kv-client.ts, and to no others: it tells calls apart by
- * the very bytes those send. Nothing here belongs to the product, whose interface is that of Kubernetes.
+ * Serves Skein's store through etcd's KV interface. It works only with the client in kv-client.ts,
+ * because it recognizes a call by the exact bytes of its headers. This is not part of the product,
+ * whose only interface is the Kubernetes API.
  */
 
 import { createServer, type Server, type Socket } from 'node:net';
@@ -97,7 +98,7 @@ async function answerOf({ store, status }: KvBackend, call: Call, body: Buffer):
   const name = fields.get(1) as Buffer;
   const key = name.toString('latin1') as Key;
   if (call === 'put') {
-    // Copied, as a server does that hands a request on: the received bytes belong to the socket.
+    // Copy the value, as a real server would, because the received bytes belong to the socket.
     const value = Buffer.from(fields.get(2) as Buffer);
     const operation = { op: 'put' as const, key, value, revisionOffset: -1 };
     const { kind } = await store.transact({ checks: [], operations: [operation] });

@@ -1,4 +1,6 @@
-/** One product's turn under a load, with the CPU time and the disk writes that it causes. */
+/**
+ * Measures one product under a load, with the CPU time and the disk writes that the load causes.
+ */
 
 import { readFile, stat } from 'node:fs/promises';
 import { cpuSecondsOf } from '../common/hosts.ts';
@@ -8,11 +10,14 @@ import type { Group } from './peers.ts';
 import type { Call } from './plan.ts';
 
 export type LoadFigures = Rate & {
-  /** Bytes for each request that the first member's disk was sent, by whichever program. */
+  /** Bytes written to the first member's disk per request, by any program. */
   readonly diskBytes: number;
 };
 
-/** Not measured: the members adapt to the number of clients, and the other product comes to rest. */
+/**
+ * The load runs this long before it is measured, so that the members adapt to the number of clients
+ * and the other product becomes idle.
+ */
 const SETTLE_SECONDS = 0.25;
 /** As many as runKvLoad uses. */
 const KEYS = 1000;
@@ -41,7 +46,7 @@ export async function measureLoad(group: Group, load: KvLoad): Promise<LoadFigur
   return { perSecond, p99Ms, cpuMs, diskBytes: (after.bytes - before.bytes) / requests };
 }
 
-/** The first client, which may be the only one, talks to the leader. */
+/** Returns the endpoints with the leader first, so that a single client talks to the leader. */
 async function leaderFirst(group: Group): Promise<Endpoint[]> {
   const leader = await group.leader();
   const hosts = [leader, ...group.hosts.filter((host) => host !== leader)];
@@ -49,8 +54,9 @@ async function leaderFirst(group: Group): Promise<Endpoint[]> {
 }
 
 /**
- * Bytes the disk that holds `path` was ever sent. Counted at the device: what the kernel ascribes to a process is rounded up
- * to the pages of its cache, which are large. NaN where the disk is none that is counted.
+ * Returns the total bytes written to the disk that holds `path`, or NaN if /proc/diskstats does not
+ * list it. They are counted at the device, because the kernel rounds its figure for a process up to
+ * the page cache's large pages.
  */
 async function writtenBytes(path: string): Promise<number> {
   const { dev } = await stat(path);

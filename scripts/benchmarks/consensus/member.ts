@@ -1,6 +1,7 @@
 /**
- * One member of a group as the benchmark runs it: mesh, consensus and store as on a node, without what stands on them. Started
- * with one argument, a MemberConfig as JSON. The first of `members` founds the group and adds the others.
+ * One Skein member of the benchmark's group: the mesh, consensus and store of a node, without the
+ * layers above them. Its only argument is a MemberConfig as JSON. The first of `members` founds the
+ * group and adds the others.
  */
 
 import type { Consensus } from '../../../src/consensus/types.ts';
@@ -21,7 +22,7 @@ export type MemberConfig = {
   /** Peer ids and multiaddrs of the group, the founder first. */
   readonly members: readonly (readonly [peer: string, address: string])[];
   readonly directory: string;
-  /** On empty storage: found the group. */
+  /** Whether to found the group if the storage is empty. */
   readonly founder: boolean;
   /** Takes no snapshots, so that the log grows. */
   readonly keepLog: boolean;
@@ -61,7 +62,10 @@ const numberOf = (peer: string | undefined): number =>
 await serveKv({ store, status }, config.host, config.kvPort);
 if (config.founder) await addOthers(consensus);
 
-/** Nobody leads for the benchmark's purposes before all of them vote. */
+/**
+ * Reports no leader (0) until all members are voters, so that the benchmark waits for the whole
+ * group.
+ */
 function status(): { member: number; leader: number } {
   const { nodeId, leader, confState } = consensus.status();
   const complete =

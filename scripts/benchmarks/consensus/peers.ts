@@ -1,4 +1,7 @@
-/** The two products as the benchmark runs them, behind one face: a group of members on hosts, killed and started at will. */
+/**
+ * Runs etcd or Skein behind one interface: a group of members on hosts, which the benchmark can
+ * kill and start.
+ */
 
 import { rm } from 'node:fs/promises';
 import type { HostPlan } from '../../../src/lab/plan.ts';
@@ -13,7 +16,7 @@ export const PRODUCTS = ['etcd', 'Skein'] as const;
 export type Product = (typeof PRODUCTS)[number];
 
 export type GroupOptions = {
-  /** Hosts that take part, in order. Default: all. */
+  /** How many of the hosts take part, counted from the first. Default: all. */
   readonly members?: number;
   /** Takes no snapshots, so that the log grows. Default false. */
   readonly keepLog?: boolean;
@@ -25,7 +28,7 @@ export type GroupOptions = {
   readonly etcd: string;
 };
 
-/** Start-up of a member, or an election, takes no longer. */
+/** The deadline for a member's startup or for an election. */
 const READY_MS = 60_000;
 const POLL_MS = 20;
 const PORTS = { etcd: { client: 7101, peer: 7102 }, Skein: { client: 7103, peer: 7104 } } as const;
@@ -116,7 +119,9 @@ export class Group {
     return `${disk}/${this.product.toLowerCase()}`;
   }
 
-  /** Clients talk in plain text, as with Skein; members among themselves are encrypted, as Skein's are. */
+  /**
+   * As with the Skein members, clients use plain text, and traffic between members is encrypted.
+   */
   #etcdCommand(host: HostPlan): string[] {
     const memberOf = (one: HostPlan): EtcdMember => ({
       name: one.name,

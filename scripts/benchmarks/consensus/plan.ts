@@ -14,9 +14,12 @@ export type Plan = {
   readonly clients: readonly number[];
   /** In a round, each product gets each load once. */
   readonly rounds: number;
-  /** Of each call, with the most clients: Skein's code is compiled while it is used. */
+  /**
+   * How long each call runs with the most clients before measuring, so that V8 compiles Skein's
+   * code.
+   */
   readonly warmUpSeconds: number;
-  /** Of one product's turn. */
+  /** How long one product gets one load in a round. */
   readonly seconds: number;
   /** How often each product's leader is killed. */
   readonly kills: number;

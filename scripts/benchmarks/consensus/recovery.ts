@@ -4,7 +4,7 @@ import { type Endpoint, KvClient, keyOf, payloadOf, runKvLoad } from './kv-clien
 import type { Group } from './peers.ts';
 
 const KEYS = 1000;
-/** Large, to write the log in a bearable time, and still one frame. */
+/** Large enough to write the log in reasonable time, and small enough for one HTTP/2 frame. */
 const LOG_VALUE_BYTES = 12 * 1024;
 const LOG_CLIENTS = 32;
 const LOG_KEYS = 100;
@@ -50,8 +50,9 @@ export async function measureRestart(group: Group, logBytes: number): Promise<nu
 }
 
 /**
- * A write every few milliseconds, each on its own, to one member after another, until one is acknowledged: a write that waits for a
- * leader that is dead must not hide that the next would have been taken.
+ * Starts a new write every few milliseconds, each on its own connection and to the members in turn,
+ * until a write is acknowledged. A single write could be stuck waiting for the dead leader while a
+ * later write would already succeed.
  */
 async function firstPut(endpoints: readonly Endpoint[]): Promise<void> {
   const clients: KvClient[] = [];
@@ -68,7 +69,7 @@ async function firstPut(endpoints: readonly Endpoint[]): Promise<void> {
       clearInterval(timer);
       resolve();
     };
-    // Refused, or lost with the leader: another one follows.
+    // Ignore a write that is refused or lost with the leader, because another attempt follows.
     const timer = setInterval(() => void attempt().catch(() => {}), FAILOVER_ATTEMPT_MS);
     setTimeout(() => {
       if (done) return;

@@ -17,7 +17,7 @@ export type SlowDisk = {
 };
 
 const SERVER = new URL('./slow-file.ts', import.meta.url).pathname;
-/** Sparse. */
+/** The image file is sparse, so it does not take this much space. */
 const SIZE = '8G';
 /** With a journal, a sync that changes metadata would take two flushes. */
 const FORMAT = ['-qF', '-b', '4096', '-O', '^has_journal', '-E', 'lazy_itable_init=0'];
@@ -44,7 +44,7 @@ export async function mountSlowDisk(syncMs: number): Promise<SlowDisk> {
 
 /** Resolves when the file is mounted. */
 async function serve(args: readonly string[]): Promise<void> {
-  // In a process group of its own: after Ctrl-C the unmount still needs the server.
+  // Use a separate process group, so that Ctrl-C does not kill the server. The unmount needs it.
   const server = spawn(process.execPath, [SERVER, ...args], {
     detached: true,
     stdio: ['ignore', 'pipe', 'inherit'],

@@ -59,7 +59,7 @@ function goalOf({ setup, call, clients }: Comparison): string {
   return goal === undefined ? 'none' : times(goal);
 }
 
-/** On the machine's disk, which all members share. */
+/** The rows for bytes written to the machine's disk, which all members share. */
 function diskRows({ comparisons }: ConsensusFigures): string[][] {
   const puts = comparisons.filter(({ setup, call }) => setup === 'default' && call === 'put');
   return puts.map(({ clients, turns }) => {
@@ -73,7 +73,10 @@ function diskRows({ comparisons }: ConsensusFigures): string[][] {
   });
 }
 
-/** Skein's own pause stands in the section "Fail-over: hosts". */
+/**
+ * Shows Skein's pause only as a ratio, because the section "Fail-over: hosts" has the absolute
+ * time.
+ */
 function failoverRows({ failoverMs: { etcd, Skein } }: ConsensusFigures): string[][] {
   if (etcd.length === 0) return [];
   return [

@@ -1,4 +1,7 @@
-/** The console on one node: its first view, the cost of a hundred open ones, and a long table. */
+/**
+ * Measures the web console on one node: its first view, the cost of a hundred open consoles, and a
+ * long table.
+ */
 
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Browser } from 'playwright-core';
@@ -21,7 +24,10 @@ const QUICK = { opens: 2, consoles: 100, windowSeconds: 5, longTable: 2_000, fra
 /** The pods of the cluster for the first view and the open consoles. */
 const POD_COUNT = 200;
 const CHANGES_PER_SECOND = 2;
-/** The compiling and collecting that follow a burst of requests are no cost of an open console. */
+/**
+ * The wait before measuring. The compilation and garbage collection that follow a burst of requests
+ * should not count as the cost of an open console.
+ */
 const SETTLE_MS = 2_000;
 
 const PODS = '/api/v1/namespaces/default/pods';
@@ -34,7 +40,7 @@ type Run = typeof FULL & {
   readonly pid: number;
 };
 
-/** The rows of the table. `lab` has one node and is used up. */
+/** Returns the rows of the table. `lab` must have one node, and cannot be reused afterwards. */
 export async function benchConsole(lab: BenchLab, quick: boolean): Promise<Row[]> {
   const [target, pid] = [lab.target(0), await lab.skeinPid('node1')];
   await using browser = await launchChromium();
@@ -96,7 +102,8 @@ async function openConsoles(run: Run): Promise<Row[]> {
       for (const one of consoles) one.close();
     }
   }
-  // The work that follows a start would make the consoles look cheaper.
+  // Measure the baseline again and take the lower value. The first may include the node's startup
+  // work, which would make the consoles look cheaper.
   const without = Math.min(before, await cpuPercent(run));
   return [...percents].map(([name, percent]) => ({
     what: `CPU of the node for ${run.consoles} consoles on ${name} (a browser's requests, replayed), with ${CHANGES_PER_SECOND} of ${POD_COUNT} pods coming or going a second`,

@@ -1,4 +1,7 @@
-/** Stands in for a browser: repeats a console's requests on a connection and a session of its own. */
+/**
+ * Stands in for a browser: replays a console's recorded requests, with its own connection and
+ * session.
+ */
 
 import { type ClientHttp2Session, type ClientHttp2Stream, connect } from 'node:http2';
 import { json } from 'node:stream/consumers';
@@ -22,7 +25,7 @@ export function originOf({ host, port }: LoadTarget): string {
   return `https://${host}:${port}`;
 }
 
-/** POSTs nothing as the administrator, and returns the JSON of the answer. */
+/** Sends an empty POST as the administrator, and returns the JSON of the response. */
 export async function post<T>(target: LoadTarget, path: string): Promise<T> {
   const connection = connect(originOf(target), target);
   // The stream reports the same failure.
@@ -75,7 +78,10 @@ export class ReplayedConsole {
     this.#connection.destroy();
   }
 
-  /** Begins at a random point of the interval, as consoles do that were opened at different times. */
+  /**
+   * Repeats a request. It starts at a random point of the interval, like consoles that were opened
+   * at different times.
+   */
   #repeat(request: RecordedRequest, everyMs: number): void {
     const begin = () => {
       void this.#send(request);

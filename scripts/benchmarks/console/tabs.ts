@@ -9,7 +9,7 @@ const WAIT_MS = 60_000;
 /** Long enough to see every periodic request again, except discovery and the heartbeat. */
 const RECORDING_MS = 11_000;
 const REPLAYED_HEADERS = ['accept', 'content-type', 'authorization'];
-/** Three rows a frame: a fast turn of the wheel. */
+/** Three table rows per frame, like fast scrolling with a mouse wheel. */
 const SCROLL_PIXELS = 108;
 
 /** An address of the console, and an element that exists once it shows data. */

@@ -15,8 +15,8 @@ export type TaskCosts = {
 };
 
 /**
- * The CPU time of one of `times` tasks, less what the processes would have used anyway: a product
- * that makes its client wait is not charged for the wait.
+ * Returns the CPU time of one of `times` tasks, minus what the processes would have used while
+ * idle. So a product that makes its client wait is not charged for the wait.
  */
 export function costOf(busy: Span, idle: Span, times: number): number {
   return Math.max(0, busy.cpuMs - (idle.cpuMs / idle.wallMs) * busy.wallMs) / times;

@@ -24,10 +24,14 @@ type Group = readonly number[];
 type Costs = readonly (readonly number[])[];
 
 const LAB = 'benchday';
-/** A node collects the garbage of its start for the last time some 40 s after it. */
+/**
+ * The wait before measuring. A node runs its last garbage collection for startup after about 40 s.
+ */
 const SETTLE_MS = { full: 45_000, quick: 5000 };
 const IDLE_MS = { full: 15_000, quick: 5000 };
-/** For work that follows the result of a task, such as Events and the garbage collector's. */
+/**
+ * The wait for work that continues after a task's result, such as Events and garbage collection.
+ */
 const TAIL_MS = 2000;
 
 /** Builds dist/, and measures one product after the other. Throws if a program is missing. */
@@ -60,7 +64,7 @@ async function measureKubernetes(programs: ControlPlanePrograms, size: Size): Pr
   }
 }
 
-/** The leader serves the requests, and is the first group. */
+/** Sends the requests to the leader. The leader's costs come first in the result. */
 async function measureNodes(nodes: number, program: string, size: Size): Promise<Costs> {
   const lab = await startBenchLab(LAB, nodes, { program });
   try {

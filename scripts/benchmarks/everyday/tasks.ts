@@ -4,9 +4,9 @@ import type { ApiClient, Listed } from '../common/api-client.ts';
 
 export type Task = {
   readonly what: string;
-  /** How often it is done in a full and in a quick run. */
+  /** How often the task is done in a full and in a quick run. */
   readonly times: { readonly full: number; readonly quick: number };
-  /** Does it once for each of the names, which are new. */
+  /** Does the task once for each name. The names have not been used before. */
   run(client: ApiClient, names: readonly string[]): Promise<void>;
   /** Removes what `run` leaves; not measured. */
   cleanUp?(client: ApiClient): Promise<void>;
@@ -39,7 +39,9 @@ function inTurn(cycle: (client: ApiClient, name: string) => Promise<void>): Task
   };
 }
 
-/** Deletions overlap, since kube-controller-manager waits 5 s before each. */
+/**
+ * Deletes all namespaces at once, because kube-controller-manager waits 5 s before each deletion.
+ */
 async function cycleNamespaces(client: ApiClient, names: readonly string[]): Promise<void> {
   const path = '/api/v1/namespaces';
   for (const name of names) {
@@ -126,7 +128,10 @@ async function cycleDefinition(client: ApiClient, prefix: string): Promise<void>
   await client.watchUntil(named(DEFINITIONS, name), isEmpty);
 }
 
-/** Fits no node: Kubernetes' servers have none, and containers are not what is compared. */
+/**
+ * A pod spec that fits no node. The Kubernetes control plane here has no nodes, and running
+ * containers is not part of the comparison.
+ */
 function podSpec(image: string): object {
   return { nodeSelector: { 'example.com/absent': 'true' }, containers: [{ name: 'web', image }] };
 }

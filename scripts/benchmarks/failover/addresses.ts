@@ -1,4 +1,7 @@
-/** The gaps at addresses that move between nodes: that of the API, and that of the Ingresses. */
+/**
+ * Measures the outage when an address moves between nodes, for the API's address and the Ingresses'
+ * address.
+ */
 
 import { connect } from 'node:net';
 import { ApiClient } from '../../../src/lab/chaos/api-client.ts';
@@ -12,9 +15,12 @@ import { longestGap, mend, type Probe, type Scene } from './scene.ts';
 type Fault = (cluster: LabCluster, owner: string) => Promise<unknown>;
 
 const INGRESSES = '/apis/networking.k8s.io/v1/namespaces/default/ingresses';
-/** A request to a dead host is given up before the kernel repeats its SYN. */
+/** Short enough that a request to a dead host times out before the kernel retransmits its SYN. */
 const PROBE_DEADLINE_MS = 600;
-/** Master and workers end with each other, and kill fails for one that is gone. */
+/**
+ * Stops all HAProxy processes before killing them. Otherwise the master and its workers would exit
+ * with each other, and `kill` would fail for a process that is already gone.
+ */
 const KILL_PROXY = 'pids=$(pidof haproxy); kill -STOP $pids && kill -9 $pids';
 
 const powerCut: Fault = (cluster, owner) => cluster.kill(owner, true);
@@ -65,7 +71,10 @@ export async function* benchAddresses({ cluster, client }: Scene): AsyncGenerato
   }
 }
 
-/** Returns its address from the pool. It needs no backend to take connections. */
+/**
+ * Creates an Ingress, and returns its address from the pool. It accepts connections even without a
+ * backend.
+ */
 async function startIngress(client: ApiClient): Promise<string> {
   const spec = { defaultBackend: { service: { name: 'none', port: { number: 80 } } } };
   const body = { metadata: { name: 'shop' }, spec };
@@ -78,7 +87,7 @@ async function startIngress(client: ApiClient): Promise<string> {
   });
 }
 
-/** Waits for one owner, and until every node is ready to follow it. */
+/** Waits until exactly one node has the address, and every node is ready to take it over. */
 function ownerOf(cluster: LabCluster, address: string): Promise<string> {
   return waitUntil(`one owner of ${address}`, async () => {
     const look = `{ pidof keepalived && pidof haproxy; } > /dev/null && ip address show to ${address}`;

@@ -1,4 +1,7 @@
-/** Writes of others, and turns of the consensus thread, while large definitions come and go. */
+/**
+ * Measures other clients' writes, and the consensus thread's longest event loop turn, while large
+ * CustomResourceDefinitions are created, updated and deleted.
+ */
 
 import type { Call } from '../../../src/lab/chaos/api-client.ts';
 import { waitUntil } from '../../../src/lab/wait.ts';
@@ -21,7 +24,7 @@ export async function* benchDefinitions(scene: Scene): AsyncGenerator<Row> {
   const { cluster, client } = scene;
   const definitions = sampleDefinitions({ count: 4, bytesMin: 250_000, bytesMax: 500_000 });
   const paths = definitions.map(({ metadata }) => `${DEFINITIONS}/${metadata.name}`);
-  // Encoded in advance: computation of the client would count as a time without writes.
+  // Encode the bodies in advance. Otherwise the client's own work would count as a pause of writes.
   const rounds: readonly (readonly (readonly [string, Call])[])[] = [
     definitions.map((one) => [DEFINITIONS, { method: 'POST', body: JSON.stringify(one) }]),
     paths.map((path) => [path, UPDATE]),
@@ -60,7 +63,10 @@ async function killLeader({ cluster, client }: Scene): Promise<number> {
   return gapMs;
 }
 
-/** Since the node's start. The page leaves out a thread that does not answer within a second. */
+/**
+ * Returns the consensus thread's longest turn since the node started. It retries, because /metrics
+ * omits a thread that does not answer within a second.
+ */
 function longestTurnMs({ client }: Scene, host: string): Promise<number> {
   return waitUntil(`the metrics of ${host}`, async () => {
     const [, seconds] = LONGEST_TURN.exec((await client.call(host, '/metrics')).text) ?? [];

@@ -1,4 +1,4 @@
-/** `scripts/bench failover`: what each fault costs a client, beside its limit. */
+/** `scripts/bench failover`: how long each fault affects a client, compared with its limit. */
 
 import { ApiClient } from '../../../src/lab/chaos/api-client.ts';
 import { LabCluster } from '../../../src/lab/cluster.ts';
@@ -11,7 +11,10 @@ import { benchLostPods } from './pods.ts';
 import type { FailoverPart } from './scene.ts';
 import { benchDisksAndClocks, benchHostsAndLinks } from './writes.ts';
 
-/** By the name on the command line. Each has a lab of its own, and is saved as `Fail-over: <name>`. */
+/**
+ * The parts by their name on the command line. Each has its own lab, and is saved as
+ * `Fail-over: <name>`.
+ */
 export const FAILOVER_PARTS: Readonly<Record<string, FailoverPart>> = {
   hosts: benchHostsAndLinks,
   disks: benchDisksAndClocks,

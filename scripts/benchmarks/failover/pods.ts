@@ -24,7 +24,10 @@ const SPEC = {
   ],
 };
 
-/** With the lab's toleration of 2 s. It removes a node, so it is the last part in its lab. */
+/**
+ * The times include the 2 s for which a lab's pods tolerate a lost node. This part removes a node,
+ * so nothing may run in its lab afterwards.
+ */
 export async function* benchLostPods({ cluster, client }: Scene): AsyncGenerator<Row> {
   const { leader, followers } = await rolesOf(cluster);
   const [host, removed] = followers;

@@ -1,4 +1,7 @@
-/** What the parts of `scripts/bench failover` share: a lab of three nodes, and the measure of a gap. */
+/**
+ * What the parts of `scripts/bench failover` share: a lab of three nodes, and the measurement of a
+ * gap, which is a time without a successful request.
+ */
 
 import type { ApiClient } from '../../../src/lab/chaos/api-client.ts';
 import type { LabCluster } from '../../../src/lab/cluster.ts';
@@ -8,7 +11,7 @@ import type { Row } from '../common/report.ts';
 export type Scene = {
   readonly cluster: LabCluster;
   readonly client: ApiClient;
-  /** One round of each fault. */
+  /** If true, each fault is measured only once. */
   readonly quick: boolean;
 };
 
@@ -22,9 +25,9 @@ export type Roles = { readonly leader: string; readonly followers: readonly [str
 export const CONFIG_MAPS = '/api/v1/namespaces/default/configmaps';
 
 const PACE_MS = 10;
-/** Most pending probes: beyond it no new ones are started. */
+/** The most probes in flight. No new probe starts while this many are pending. */
 const OPEN_MAX = 64;
-/** So many successes end a gap. */
+/** A measurement ends when this many probes that started after the fault have succeeded. */
 const SUCCESSES = 10;
 
 /** Waits until all hosts follow one leader. */
@@ -80,7 +83,7 @@ export async function longestGap(probe: Probe, fault: () => Promise<unknown>): P
 export async function mend(cluster: LabCluster): Promise<void> {
   await cluster.heal();
   for (const host of cluster.hosts) {
-    // A process that a fault ends may still be there at the first attempt.
+    // Retry, because a process that a fault has killed may still be exiting at the first attempt.
     await waitUntil(`${host} to run`, async () => {
       await cluster.startHost(host);
       return cluster.status(host);

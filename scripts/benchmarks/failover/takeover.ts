@@ -1,10 +1,12 @@
 /**
- * A new leader's first seconds, in one process without a network: the controllers start on a standby that holds 100,000 objects,
- * 9,000 pods and 300 definitions among them, and a Deployment is made at once. By hand:
+ * Measures a new leader's first seconds, in one process without a network. The controllers start on
+ * a standby that holds 100,000 objects, including 9,000 pods and 300 CustomResourceDefinitions, and
+ * a Deployment is created at once. To run it:
  *
  *     node --expose-gc scripts/benchmarks/failover/takeover.ts [pods]
  *
- * Prints processor time, which tells more than the clock on a busy machine, and the longest turns of the event loop.
+ * Prints the CPU time, which on a busy machine says more than wall time, and the longest turns of
+ * the event loop.
  */
 
 import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises';
@@ -58,7 +60,7 @@ const template = {
   },
 };
 
-/** Stores `count` copies of an object as it was made, each changed by `change`. */
+/** Stores `count` copies of the stored object `made`, each modified by `change`. */
 async function copy<K extends KindName>(
   kind: K,
   made: KindMap[K],

@@ -18,10 +18,12 @@ type Fault = {
 };
 
 const ELECTION: Limit = { worstMs: 5000 };
-/** A leader bears a disk that does not answer for 5 s. */
+/** A leader tolerates an unresponsive disk for 5 s, so this limit is higher. */
 const STALLED_DISK: Limit = { worstMs: 10_000 };
 const REFUSAL: Limit = { worstMs: 6000 };
-/** Of a fault that causes no election: longer than any timeout of consensus. */
+/**
+ * How long a fault that causes no election is kept up. This is longer than any consensus timeout.
+ */
 const LASTS_MS = 6000;
 const HOUR_MS = 3_600_000;
 
@@ -159,7 +161,7 @@ export async function* benchHostsAndLinks(scene: Scene): AsyncGenerator<Row> {
   const { leader } = await rolesOf(cluster);
   const write = writeProbe(client, leader);
   for (const host of cluster.hosts) await cluster.isolate(host);
-  // A write that it still takes is not refused: its outcome is unknown.
+  // Wait first. A write that the leader still accepts is not refused: its outcome is unknown.
   await waitUntil('the leader to step down', async () => {
     const status = await cluster.status(leader);
     return status !== undefined && status.leader === undefined;

@@ -1,4 +1,6 @@
-/** `scripts/bench fleet`: what sites cost their links and a real hub. */
+/**
+ * `scripts/bench fleet`: the network traffic of sites, and the load that they put on a real hub.
+ */
 
 import { randomBytes } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -40,9 +42,12 @@ const HUB = 'node1';
 const BUNDLES = '/apis/skein.io/v1/bundles';
 const CONTENT_BYTES = 16 * 1024;
 const SETTLE_MS = 5000;
-/** Every site probes twice in it. */
+/** Long enough for every idle site to probe its connection twice. */
 const IDLE_MS = 2 * FLEET_LIMITS.siteIdleMs;
-/** A node has released the memory of its start, and that of a busy time; see idle-memory.ts. */
+/**
+ * How long a node needs to release the memory that it used at startup (STARTED_MS) and during a
+ * busy period (REST_MS); see idle-memory.ts.
+ */
 const STARTED_MS = 40_000;
 const REST_MS = 660_000;
 const DAY_MS = 86_400_000;
@@ -61,7 +66,8 @@ export function benchFleet(quick: boolean): Promise<Row[]> {
     const all: Figures[] = [];
     for (const count of counts) {
       await scene.sites.growTo(count);
-      // The first loads the code; later, new sites take the current revision.
+      // An unmeasured first rollout loads the hub's code. Sites that join later just fetch the
+      // current revision.
       await (all.length === 0 ? rollOut(scene, count, 'POST') : untilReady(scene, count));
       const before = await cpuSecondsOf([pid]);
       await rollOut(scene, count, 'PATCH');
@@ -90,7 +96,8 @@ export function benchFleetFailover(quick: boolean): Promise<Row[]> {
       await waitUntil('all sites to notice', async () => sites.losses >= count);
       await sites.connected();
     });
-    // The logs tell when a leader was elected, whereas its answers wait behind the sites' dials.
+    // Take the election time from the logs. The new leader's responses are delayed by the
+    // reconnecting sites.
     const [successor, ...further] = (await cluster.terms()).slice(before);
     const electedMs = Date.parse(successor?.gainedAt ?? '') - killedAtMs;
     const elections = further.length;
@@ -163,7 +170,7 @@ function untilReady({ api }: Scene, count: number): Promise<void> {
 
 async function measureIdle({ cluster, api }: Scene) {
   const pid = await cluster.pid(HUB);
-  // Its keep-alives would count as traffic.
+  // Close the API client, because its keep-alives would count as traffic.
   api.close();
   await sleep(SETTLE_MS);
   const read = async () => ({
@@ -210,7 +217,10 @@ function rolloutRows(all: readonly Figures[]): Row[] {
   });
 }
 
-/** The growth over a hub without sites: as it is, and when the node has released what it can. */
+/**
+ * Measures the hub's memory per site, compared with a hub without sites: now, and again after the
+ * node has released what it can.
+ */
 async function measureMemory(pid: number, emptyMib: number, count: number): Promise<Row[]> {
   const kibEach = async () => (1024 * ((await resident(pid)).nowMib - emptyMib)) / count;
   const what = `memory of the hub for each of ${sitesText(count)}`;

@@ -21,7 +21,7 @@ import { VERSION } from '../../../src/lib/version.ts';
 import { createFleetTransport } from '../../../src/mesh/fleet/transport.ts';
 
 const JOINS_AT_ONCE = 50;
-/** Longer than a session rests between reports, so that the hub gets each state. */
+/** Longer than a session's pause between reports, so that the hub receives each state. */
 const APPLY_MS = 1000;
 const DEADLINE_MS = 300_000;
 const SUMMARY = { versions: VERSION, nodes: '3/3', problemCount: 0, problems: [] };

@@ -1,4 +1,7 @@
-/** A process with one leader of `scripts/bench growth`. It answers each `Order` of its parent. */
+/**
+ * A child process that runs one leader for `scripts/bench growth`. It answers each `Order` from its
+ * parent.
+ */
 
 import { randomUUID } from 'node:crypto';
 import { mkdtemp, rm } from 'node:fs/promises';
@@ -20,14 +23,16 @@ import { Leader } from './leader.ts';
 export type Cost = { readonly cpuMs: number; readonly entries: number; readonly bytes: number };
 
 export type Order =
-  /** The first. `pods` is a multiple of REPLICAS_MAX. */
+  /** Fills the cluster, and must be the first order. `pods` is a multiple of REPLICAS_MAX. */
   | ({ readonly kind: 'fill' } & Size)
-  /** Runs so many further pods, and removes them again, which is not counted. */
+  /** Runs this many additional pods, and then removes them. The removal is not counted. */
   | { readonly kind: 'run'; readonly pods: number }
   | { readonly kind: 'snapshot' };
 
 const ZONES = 3;
-/** The number in the name of the first further Deployment: beyond those of the fill. */
+/**
+ * The number in the name of the first additional Deployment, above all numbers that `fill` uses.
+ */
 const FURTHER = 1_000_000;
 const CALM_MS = 200;
 const DEADLINE_MS = 600_000;
@@ -47,7 +52,10 @@ process.on('message', async (order: Order) => {
   else process.send?.(await takeSnapshot());
 });
 
-/** One Deployment runs in another cluster, and this one starts with copies of its objects. */
+/**
+ * Runs one Deployment in a separate sample cluster, and fills this cluster with copies of its
+ * objects.
+ */
 async function fill(size: Size): Promise<void> {
   const sample = new Leader();
   await start(sample, 1);
@@ -104,7 +112,7 @@ async function runFurther(pods: number): Promise<Cost> {
   return cost;
 }
 
-/** Resolves when their pods are Ready, and the controllers are idle. */
+/** Creates the Deployments. Resolves when their pods are Ready and the controllers are idle. */
 async function run({ client }: Leader, deployments: readonly Deployment[]): Promise<void> {
   for (const one of deployments) await client.create('Deployment', one);
   const areReady = async () =>

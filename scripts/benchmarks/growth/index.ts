@@ -16,7 +16,10 @@ const PLANS = {
   full: { large: { nodes: 1000, pods: 100_000 }, warmUps: 1, rounds: 6 },
   quick: { large: { nodes: 15, pods: 1500 }, warmUps: 0, rounds: 1 },
 } as const;
-/** Half of them count towards the size: so many exist on average during a round. */
+/**
+ * The pods that each round creates. On average half of them exist during a round, so that half
+ * counts toward the cluster's size.
+ */
 const PODS_OF_ROUND = 1000;
 
 /** The two clusters take turns, so that a disturbance of the machine hits both. */
@@ -57,7 +60,10 @@ function ask({ process, size }: Cluster, order: Order): Promise<Cost> {
   });
 }
 
-/** Snapshots are too rare for a short run: one is taken, and shared by the pods that make it due. */
+/**
+ * Snapshots are too rare to occur in a short run. So one snapshot is taken, and its cost is divided
+ * among the number of pods whose writes would trigger it.
+ */
 async function figuresOf(cluster: Cluster): Promise<Figures> {
   const { runs } = cluster;
   const perPod = (field: keyof Cost) =>

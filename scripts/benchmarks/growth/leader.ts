@@ -1,4 +1,7 @@
-/** A leader without network and disk: the store, the API's verbs, the controllers and the feeds. */
+/**
+ * A leader without network and disk: the store, the API's verbs, the controllers, and the feeds
+ * that send changes to workers.
+ */
 
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { rootCertificates } from 'node:tls';
@@ -49,9 +52,9 @@ const random = seededRandom(1);
 export class Leader {
   readonly state = new StoreState({ monotonicMs: clock.monotonicMs });
   readonly store: Store;
-  /** An administrator's. */
+  /** A client with an administrator's rights. */
   readonly client: Client;
-  /** What it has appended to its log. */
+  /** Counts what the leader has appended to its Raft log. */
   readonly log = { entries: 0, bytes: 0 };
   readonly #forWorkers: Client;
   readonly #feeds: Feeds;
@@ -92,7 +95,10 @@ export class Leader {
     return this.client.create('Node', node);
   }
 
-  /** Feeds a worker that holds nothing, and reports each Pending pod as Running. */
+  /**
+   * Simulates a worker that starts with no objects: opens its feed, and reports each Pending pod
+   * that it receives as Running.
+   */
   serve({ name: node, address }: HollowSpec): void {
     const run = async (pod: Pod) => {
       const { namespace, name, uid = '' } = pod.metadata;
@@ -100,7 +106,7 @@ export class Leader {
       const body = statusPatch(uid, pod.status, statusIn('Running', pod, facts));
       const patch = { type: 'strategic', body };
       const text = JSON.stringify(['Pod', { namespace, name }, patch, { subresource: 'status' }]);
-      // As `Sessions.call` does.
+      // Flush before and after the call, as `Sessions.call` does.
       feed.flush();
       await makeCall(
         { client: this.#forWorkers, store: this.store },

@@ -1,6 +1,7 @@
 /**
- * An ext4 file system on a loop device, whose counter shows what a disk would be asked to write. A
- * process's own counter charges a whole folio for a small write, and omits the file system's journal.
+ * An ext4 file system on a loop device, whose I/O counter shows what a real disk would have to
+ * write. A process's own counter would be wrong: it charges a whole folio (a group of pages) for a
+ * small write, and omits the file system's journal.
  */
 
 import { chmod, mkdir, readFile, rm, rmdir } from 'node:fs/promises';
@@ -14,12 +15,14 @@ export type CountedDisk = {
   unmount(): Promise<void>;
 };
 
-/** Sparse; far above a node's reserve. */
+/** The image is sparse. Its size is far above the free space that a node reserves. */
 const SIZE = '8G';
 /** Otherwise the kernel initializes the tables in the background, which would be counted. */
 const AT_ONCE = 'lazy_itable_init=0,lazy_journal_init=0';
 
-/** Unmounts the disk at `directory`, if there is one: an interrupted run leaves it. */
+/**
+ * Unmounts the disk at `directory`, if there is one. An interrupted run may have left it mounted.
+ */
 export async function unmountDisk(directory: string): Promise<void> {
   const isMounted = await runCommand('mountpoint', ['-q', directory]).then(
     () => true,

@@ -40,7 +40,7 @@ type Subject = { readonly pids: readonly number[]; readonly disk: CountedDisk };
 type IdleLab = BenchLab & { subject(host: string): Promise<Subject> };
 type Timing = { readonly settleMs: number; readonly windowMs: number };
 
-/** A node has released the memory of its start after 75 s. */
+/** A node has released its startup memory after 75 s. */
 const FULL: Timing = { settleMs: 75_000, windowMs: 180_000 };
 /** Alerts probe each path, and send their heartbeat, once in this time. */
 const ALERT_ROUND_MS = 300_000;
@@ -63,7 +63,7 @@ export async function benchIdle({ quick, pathOf }: NetworkBenchOptions): Promise
       measure(servers, timing),
     ]);
   });
-  // Not lost if a later part fails.
+  // Print these results now, so that they are not lost if a later measurement fails.
   console.log(JSON.stringify({ current, release, kubernetes }));
   const others = await withEnds((ends) => measureLearners(ends, program, timing));
   const sizes = await withEnds((ends) => measureSizes(ends, program, timing));
@@ -78,7 +78,7 @@ export async function benchIdle({ quick, pathOf }: NetworkBenchOptions): Promise
   return [...rows, ...sizeRows(sizes), ...shopRows(shops)];
 }
 
-/** Runs `work`, and then ends all that it has started, the last first. */
+/** Runs `work`, and then cleans up everything that it added to `ends`, in reverse order. */
 async function withEnds<T>(work: (ends: AsyncDisposableStack) => Promise<T>): Promise<T> {
   const ends = new AsyncDisposableStack();
   try {
@@ -135,7 +135,7 @@ async function measureTrio(lab: IdleLab, timing: Timing): Promise<Trio> {
   return { leader: leader as Usage, voter: meanUsage(voters) };
 }
 
-/** In a cluster of their own: they add to the work of the leader. */
+/** Measures learners in a separate cluster, because they would add to the leader's work. */
 async function measureLearners(ends: AsyncDisposableStack, program: string, timing: Timing) {
   const options = { nodes: 5, program, flags: ['--voters-max=3'] };
   const lab = await startIdleLab(ends, 'benchidle', options);
@@ -167,7 +167,10 @@ async function measureSizes(ends: AsyncDisposableStack, program: string, timing:
   return { small: usages[0], large: usages[1] };
 }
 
-/** Beside the last release that probes no path. */
+/**
+ * Measures a cluster with an Ingress and alerts (shop.ts). It is compared with 0.4.0, the last
+ * release whose alerts probe no paths.
+ */
 async function measureShops(ends: AsyncDisposableStack, program: string, timing: Timing) {
   const old = await installRelease('0.4.0');
   const ours = await startIdleLab(ends, 'benchidle', { nodes: 3, program });
@@ -194,7 +197,7 @@ async function measureHosts(
 }
 
 async function measure(subject: Subject, { windowMs }: Timing): Promise<Usage> {
-  // The questions for the roles, here and in the other labs, are not to be counted.
+  // Wait, so that the queries for the Raft roles, in this lab and the others, are not counted.
   await pause(2000);
   const first = await readCounters(subject);
   await pause(windowMs);

@@ -22,7 +22,7 @@ export type Usage = {
   readonly residentMib: number;
 };
 
-/** `voter` is the mean of the two that do not lead. */
+/** `voter` is the mean of the two followers. */
 export type Trio = { readonly leader: Usage; readonly voter: Usage };
 
 export type WithWorker = Trio & { readonly worker: Usage };
@@ -35,7 +35,7 @@ export type IdleFigures = {
   readonly names: { readonly release: string; readonly kubernetes: string };
 };
 
-/** The nodes of the two clusters that `sizeRows` compares. */
+/** The number of nodes in each of the two clusters that `sizeRows` compares. */
 export const SIZES = { small: 4, large: 30 };
 
 const SECTOR_BYTES = 512;
@@ -66,7 +66,10 @@ export function parseSentBytes(text: string, name: string): number {
   return Number(rows.find(([first]) => first === name)?.[9]);
 }
 
-/** `text` is a thread's file `status`; 0 for the empty one of a thread that has ended. */
+/**
+ * Counts voluntary context switches. `text` is a thread's file `status`, or empty if the thread has
+ * ended, which gives 0.
+ */
 export function parseSleeps(text: string): number {
   return Number(/^voluntary_ctxt_switches:\s+(\d+)/m.exec(text)?.[1] ?? 0);
 }
@@ -93,7 +96,10 @@ export function meanUsage(usages: readonly Usage[]): Usage {
   return Object.fromEntries(FIGURES.map(({ key }) => [key, mean(key)])) as Usage;
 }
 
-/** For each figure a row for each role, and one for Kubernetes, whose servers use no link. */
+/**
+ * For each figure, a row for each role and a row for Kubernetes. Kubernetes has no row for traffic,
+ * because its servers all run on one host.
+ */
 export function idleRows({ current, release, kubernetes, names }: IdleFigures): Row[] {
   return FIGURES.flatMap(({ key, what, unit, digits }) => {
     const show = (usage: Usage) => `${usage[key].toFixed(digits)} ${unit}`;

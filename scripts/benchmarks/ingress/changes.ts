@@ -32,7 +32,7 @@ const DEADLINE_MS = 120_000;
 /** Lets the node finish the work that follows a change, such as writing statuses. */
 const REST_MS = 500;
 
-/** Each makes its change to a site that serves. */
+/** The kinds of changes. Each is applied to a site that is already being served. */
 const CHANGES: Readonly<Record<string, (site: Site, ip: string) => Promise<Change>>> = {
   'a changed path': async (site) =>
     replace(site, ingressOf(site, { path: '/other' }), ({ status }) => status === 404),
@@ -58,7 +58,7 @@ const CHANGES: Readonly<Record<string, (site: Site, ip: string) => Promise<Chang
 /** The number of sites that one round of `measureChanges` alters. */
 export const SITES_PER_ROUND = Object.keys(CHANGES).length;
 
-/** Creates the Ingresses of sites whose other objects exist. The first starts the proxy. */
+/** Creates the Ingresses of sites whose other objects exist. The first Ingress starts the proxy. */
 export async function measureCreation(rig: Rig, sites: readonly Site[]): Promise<Row> {
   const startMs = performance.now();
   const elapsed = () => (performance.now() - startMs) / 1000;
@@ -68,7 +68,8 @@ export async function measureCreation(rig: Rig, sites: readonly Site[]): Promise
   );
   const written = elapsed();
   let served = 0;
-  // Asking all takes seconds, which count only as far as a site had to be waited for.
+  // Checking all sites takes seconds. So after the first site, the measured time advances only when
+  // a site was not ready at the first attempt.
   for (const site of sites.toReversed()) {
     const attempts = await until(rig, site, serves(site));
     if (attempts > 1 || served === 0) served = elapsed();
@@ -80,7 +81,7 @@ export async function measureCreation(rig: Rig, sites: readonly Site[]): Promise
   };
 }
 
-/** A row for each kind of change. Each change alters another of `sites`. */
+/** A row for each kind of change. Each change is made to a different one of `sites`. */
 export async function measureChanges(rig: Rig, sites: readonly Site[]): Promise<Row[]> {
   const pids = [await rig.nodePid()];
   const rows: Row[] = [];
@@ -113,7 +114,10 @@ function serves({ keys }: Site): Change['hasEffect'] {
     status === 200 && certificate?.fingerprint256 === fingerprint256;
 }
 
-/** Resolves with the number of requests that it took. `waitUntil` polls too coarsely. */
+/**
+ * Polls until the change has taken effect, and resolves with the number of requests sent. It does
+ * not use `waitUntil`, whose interval is too long.
+ */
 async function until(rig: Rig, { host }: Site, hasEffect: Change['hasEffect']): Promise<number> {
   const endMs = performance.now() + DEADLINE_MS;
   for (let attempts = 1; performance.now() < endMs; attempts++) {

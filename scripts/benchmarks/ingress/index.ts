@@ -98,7 +98,9 @@ async function measure(rig: Rig, size: typeof FULL, traefik: string): Promise<Ro
   return rows;
 }
 
-/** Counts once the pages that HAProxy's master and worker share. */
+/**
+ * Returns the processes' total PSS, which counts pages shared by HAProxy's master and worker once.
+ */
 async function proportionalMib(pids: readonly number[]): Promise<number> {
   let kib = 0;
   for (const pid of pids) {

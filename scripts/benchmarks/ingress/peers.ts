@@ -1,6 +1,7 @@
 /**
- * The backend, and the proxies to compare with. Like Skein's they choose among all hosts and
- * certificates, normalize paths, tell the backend about the client, and log each request as JSON.
+ * The backend, and the proxies to compare with. The proxies do the same work as Skein's: they
+ * choose among all hosts and certificates, normalize paths, tell the backend about the client, and
+ * log each request as JSON.
  */
 
 import { availableParallelism } from 'node:os';
@@ -24,7 +25,9 @@ export async function traefikVersion(program: string): Promise<string> {
   return /Version:\s+(\S+)/.exec(text)?.[1] ?? '';
 }
 
-/** A HAProxy that answers by itself, at a fraction of the cost of proxying. */
+/**
+ * Starts the backend: an HAProxy that answers requests itself, which costs far less than proxying.
+ */
 export async function startBackend(rig: Rig): Promise<void> {
   const config = `
 global
@@ -41,9 +44,12 @@ frontend backend
 }
 
 /**
- * HAProxy as an administrator would configure it for these sites; the first of them rewrites.
- * `buffers`: Skein's take 32 KiB of headers, the default ones do not. To be able to retry a request,
- * HAProxy copies its whole buffer. Unlike Skein's, it runs without `-dMglobal` and logs to a file.
+ * Starts HAProxy as an administrator would configure it for these sites. The first site has the
+ * rewrite rule. Unlike Skein's HAProxy, it runs without `-dMglobal` and logs to a file.
+ *
+ * `buffers` chooses Skein's buffer size, which fits 32 KiB of headers, or HAProxy's smaller
+ * default. The size affects speed, because HAProxy copies the whole buffer to be able to retry a
+ * request.
  */
 export async function startBare(
   rig: Rig,

@@ -67,7 +67,7 @@ export class Rig {
     return running.pid;
   }
 
-  /** The programs' access logs would fill the disk. */
+  /** Truncates the programs' access logs, which would otherwise fill the disk. */
   async emptyLogs(): Promise<void> {
     for (const name of this.#running.keys()) await truncate(`${this.host.dir}/${name}.log`);
   }

@@ -13,11 +13,14 @@ export type Placed = {
 
 export type Site = { readonly name: string; readonly host: string; readonly keys: KeyPair };
 
-/** The backend answers with its port, at PATH only. */
+/** The backend responds with its port number, and only at PATH. */
 export const BACKEND_PORTS = [9000, 9001] as const;
 export const PATH = '/hello';
 export const NGINX = 'nginx.ingress.kubernetes.io';
-/** The rule of the site that rewrites. `scriptedPath` has no shortcut, so Skein's Lua gets it. */
+/**
+ * The rule of the site that rewrites. Skein can translate `path` into plain HAProxy rules (a
+ * shortcut). It cannot do so for `scriptedPath`, which its Lua code handles.
+ */
 export const REWRITE = {
   path: '/api/(.*)',
   scriptedPath: '/api/(.+)',
@@ -55,7 +58,7 @@ export function sliceOf({ name }: Site, ip: string, port: number = BACKEND_PORTS
   return { path: `/apis/discovery.k8s.io/v1/${NAMESPACE}/endpointslices`, object };
 }
 
-/** Traefik can be told to serve a class only if an annotation names it. */
+/** The class is given as an annotation, because Traefik's class filter works only with that. */
 export function ingressOf(
   { name, host }: Site,
   { path = '/', pathType = 'Prefix', annotations = {} } = {},
@@ -77,8 +80,9 @@ export function rewritingIngressOf(site: Site, path: string): Placed {
 }
 
 /**
- * The same rule for Traefik. Skein closes an Ingress with a middleware, so this is a second one, whose
- * shorter path Skein never reaches.
+ * The same rule for Traefik, which needs a middleware annotation. Skein refuses the requests of an
+ * Ingress with that annotation, so this is a second Ingress. Its path is shorter, so Skein always
+ * matches the first Ingress instead.
  */
 export function traefikIngressOf(site: Site): Placed {
   const annotations = {

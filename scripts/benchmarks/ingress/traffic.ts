@@ -1,6 +1,7 @@
 /**
- * Requests a second and p99 (h2load), from outside the node. The proxies take turns, so that noise
- * hits them alike. They share the cores with client and backend, so CPU time is the steadier figure.
+ * Measures requests per second and p99 latency with h2load, from outside the node. The proxies take
+ * turns, so that noise affects them equally. They share the cores with the client and the backend,
+ * so CPU time is the more stable figure.
  */
 
 import { readFile, rm } from 'node:fs/promises';
@@ -17,17 +18,18 @@ export type Load = { readonly what: string; readonly url: string; readonly goal:
 type Sample = { readonly perSecond: number; readonly p99Ms: number; readonly cpuMicros: number };
 
 const TURN_SECONDS = 2;
-/** 64 requests are under way in both. */
+/** h2load's options for each scheme. Both keep 64 requests in flight. */
 const CLIENTS = {
   http: ['--h1', '--clients=64'],
   https: ['--clients=8', '--max-concurrent-streams=8'],
 };
 
-/** The middle value. */
 export const median = (values: readonly number[]): number =>
   values.toSorted((a, b) => a - b)[values.length >> 1] ?? Number.NaN;
 
-/** A row for each proxy. The first is Skein's, the second the bare one. */
+/**
+ * A row for each proxy. The first contender must be Skein's proxy, and the second the bare HAProxy.
+ */
 export async function compareTraffic(
   rig: Rig,
   contenders: readonly Contender[],

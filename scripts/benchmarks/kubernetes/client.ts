@@ -1,6 +1,7 @@
 /**
- * The client of compare.ts, as a process of its own: it runs in the network of the host whose loopback the servers listen on, and what it
- * computes is not counted as theirs. Its own code is compiled before anything is measured.
+ * The load client of compare.ts. It is a separate process, so that it can run in the network
+ * namespace of the host on whose loopback the servers listen, and its CPU time does not count as
+ * theirs. It warms up its own code before anything is measured.
  */
 
 import { startBareServer } from '../api/bare-server.ts';
@@ -21,7 +22,7 @@ export type Verb = 'create' | 'get' | 'update' | 'patch';
 /** The order of an object's life. */
 export const VERBS: readonly Verb[] = ['create', 'get', 'update', 'patch'];
 
-/** Sent once without a result, when it is ready for jobs; then one for each job. */
+/** The client sends an empty reply when it is ready for jobs, and then one reply for each job. */
 export type Reply = { readonly result?: LoadResult; readonly error?: string };
 
 const WARM_UP_REQUESTS = 3000;

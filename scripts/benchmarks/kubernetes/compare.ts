@@ -1,6 +1,7 @@
 /**
- * Skein's API beside kube-apiserver with etcd, in one run: the same host, the same disk, the same client and the same requests, in
- * turns. Measured are the first thousand requests after a start, and a server that is warm.
+ * Compares Skein's API with kube-apiserver and etcd in one run. Both get the same requests in turn,
+ * with the same host, disk and client. It measures the first thousand requests after a start, and a
+ * warm server.
  */
 
 import { type ChildProcess, spawn } from 'node:child_process';
@@ -15,7 +16,7 @@ import type { BenchLab } from '../common/lab.ts';
 import { type Job, type Reply, VERBS, type Verb } from './client.ts';
 import { type KubeApiServer, type KubePrograms, startKubeApiServer } from './kube-apiserver.ts';
 
-/** One verb, asked of one product. */
+/** One measurement of one verb on one product. */
 export type Turn = {
   readonly product: Product;
   readonly way: Way['name'];
@@ -33,26 +34,26 @@ export type Product = 'kube-apiserver' | 'Skein';
 export type KubernetesBenchOptions = {
   readonly programs: KubePrograms;
   readonly report: (line: string) => void;
-  /** Ends the measurement early; what was started ends all the same. */
+  /** Ends the measurement early. Everything that was started is still stopped. */
   readonly signal: AbortSignal;
 };
 
 type Server = { readonly target: LoadTarget; readonly pids: readonly number[] };
 
-/** Of each verb: together the first thousand. */
+/** Requests of each verb on a fresh server. The four verbs together make the first thousand. */
 const FIRST = 250;
 const WARM = 500;
 const WARM_UP_ROUNDS = 3;
 const WARM_ROUNDS = 5;
-/** On a slow machine there are fewer rounds, but one. */
+/** After this time no further round starts. At least one warm round is always measured. */
 const BUDGET_MS = 75_000;
 const READY_MS = 60_000;
 const POLL_MS = 250;
-/** Both have work of their own for some seconds after they say that they are ready. */
+/** Both servers are still busy with startup work for some seconds after they report ready. */
 const SETTLE_MS = 6000;
 const NODE = 'node1';
 
-/** Measures on the first host of a lab. The kube-apiserver that it starts ends with it. */
+/** Measures on the first host of a lab. Starts a kube-apiserver, and stops it before returning. */
 export async function compareWithKubernetes(
   lab: BenchLab,
   { programs, report, signal }: KubernetesBenchOptions,
@@ -100,7 +101,7 @@ export async function compareWithKubernetes(
       for (const way of WAYS) {
         const turn = { first: false, way, name: `warm-${round}-${way.connections}` };
         await measure(skein, { product: 'Skein', ...turn });
-        // Go's code is compiled already.
+        // kube-apiserver is compiled ahead of time, so it skips the warm-up rounds.
         if (round >= WARM_UP_ROUNDS) await measure(kube, { product: 'kube-apiserver', ...turn });
       }
       if (round < WARM_UP_ROUNDS) turns.length = kept;
@@ -125,7 +126,8 @@ class LoadClient {
 
   static async start(netns: string, signal: AbortSignal): Promise<LoadClient> {
     const program = fileURLToPath(new URL('./client.ts', import.meta.url));
-    // Like the servers: on a busy machine it would wait, and they for it.
+    // Give the client the servers' priority. Otherwise, on a busy machine, the servers would be
+    // waiting for the client.
     const command = withPriorityOfNode([process.execPath, program]);
     const child = spawn('ip', ['netns', 'exec', netns, ...command], {
       stdio: ['ignore', 'inherit', 'inherit', 'ipc'],
@@ -142,7 +144,7 @@ class LoadClient {
     return result;
   }
 
-  /** Waits until a server says that it is ready, and has done what it does then. */
+  /** Waits until a server reports ready, and then for its remaining startup work. */
   async settle(target: LoadTarget): Promise<void> {
     const way = WAYS[0] as Way;
     const deadline = performance.now() + READY_MS;

@@ -18,10 +18,13 @@ export type ControlPlanePrograms = KubePrograms & {
   readonly controllerManager: string;
 };
 
-/** By default the two send 50 and 20 requests a second at most. */
+/** By default the scheduler sends at most 50 requests a second, and the controller manager 20. */
 const WITHOUT_RATE_LIMITS = ['--kube-api-qps=100000', '--kube-api-burst=100000'];
 
-/** Scheduler and controller manager are those beside kube-apiserver. Throws if one is missing. */
+/**
+ * Looks for the scheduler and the controller manager in kube-apiserver's folder. Throws if a
+ * program is missing.
+ */
 export async function findControlPlane(
   pathOf: NetworkBenchOptions['pathOf'],
 ): Promise<ControlPlanePrograms> {
@@ -40,7 +43,10 @@ export async function findControlPlane(
   };
 }
 
-/** Resolves when all four work, or the three others without a controller manager. The API listens at the host's address. */
+/**
+ * Resolves when all servers are working. The controller manager is started only if `programs` has
+ * one. The API listens on the host's address.
+ */
 export async function startControlPlane(
   host: HostPlan,
   programs: Omit<ControlPlanePrograms, 'controllerManager'> & Partial<ControlPlanePrograms>,

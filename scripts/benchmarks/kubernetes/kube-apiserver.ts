@@ -1,6 +1,7 @@
 /**
- * A kube-apiserver with a member of etcd, as the peer of a Skein node on a lab's host. Its data is on
- * the same disk. The API server has the priority of a node, and etcd that of a node's Raft thread.
+ * Runs a kube-apiserver and an etcd member on a lab's host, for comparison with a Skein node. Their
+ * data is on the same disk as the node's. The API server gets the priority of a node, and etcd gets
+ * the priority of a node's Raft thread.
  */
 
 import { createPublicKey } from 'node:crypto';
@@ -28,11 +29,14 @@ export type KubeApiServer = {
   readonly etcd: Endpoint;
   /** Of kube-apiserver, etcd and the programs that were added. */
   readonly pids: readonly number[];
-  /** Paths of a directory that ends with the server, of the CA's certificate and of the key of tokens. */
+  /**
+   * The paths of a directory that is removed with the server, of the CA's certificate, and of the
+   * key that signs service account tokens.
+   */
   readonly files: { readonly directory: string; readonly ca: string; readonly key: string };
-  /** Starts a further program beside the server, which ends with it. */
+  /** Starts another program on the host, which is stopped together with the server. */
   add(program: string, command: readonly string[]): Promise<void>;
-  /** Rejects when one of them ends by itself, with the end of its log. */
+  /** Rejects if one of the programs exits unexpectedly. The error has the end of its log. */
   readonly failed: Promise<never>;
   end(): Promise<void>;
 };
@@ -52,8 +56,8 @@ const ETCD_PORTS = { client: 12_379, peer: 12_380 };
 const RELEASE = /Kubernetes (v1\.34\.\S+)/;
 
 /**
- * The programs at these paths. Default: `kube-apiserver` of the search path, and etcd as common/etcd.ts finds it. Throws, saying
- * what is missing and where it can be had.
+ * Checks the programs at these paths. The defaults are `kube-apiserver` on the PATH, and the etcd
+ * that common/etcd.ts finds. If a program is missing, the error says where to get it.
  */
 export async function findKubePrograms(
   apiServer = 'kube-apiserver',
@@ -75,7 +79,7 @@ export async function findKubePrograms(
   return { apiServer, etcd: store, versions: `kube-apiserver ${version}, etcd ${storeVersion}` };
 }
 
-/** Starts both with an empty store; does not wait until they answer. */
+/** Starts etcd and kube-apiserver with an empty store. Does not wait until they answer. */
 export async function startKubeApiServer(
   host: HostPlan,
   { apiServer, etcd }: KubePrograms,
@@ -93,7 +97,7 @@ export async function startKubeApiServer(
     return `${directory}/${name}`;
   };
   const key = await fileOf('serving.key', serving.keyPem);
-  // Of this file kube-apiserver takes no private key in PKCS #8.
+  // `--service-account-key-file` does not accept a private key in PKCS #8, so pass the public key.
   const publicKey = createPublicKey(serving.keyPem).export({ type: 'spki', format: 'pem' });
   const issuer = await fileOf('issuer.pub', String(publicKey));
   const ca = await fileOf('ca.crt', authority.certificatePem);

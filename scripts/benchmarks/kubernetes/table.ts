@@ -5,7 +5,7 @@ import { tableOf } from '../common/report.ts';
 import { VERBS } from './client.ts';
 import type { Product, Turn } from './compare.ts';
 
-/** Requests per second that a warm node is to reach, as a multiple of kube-apiserver's. */
+/** The goal for a warm node's request rate, as a multiple of kube-apiserver's. */
 const WARM_GOAL = 4;
 
 /** The machine (`cores`), the programs (`versions`) and the table. */

@@ -1,6 +1,7 @@
 /**
- * A Service has two backends, and one dies: the time until the API knows, and from then to the last
- * connection that is sent to it. The client uses a node port of the survivor's host.
+ * A Service has two backends, and one dies. Measures the time until the API shows the pod as not
+ * ready, and until the last connection is sent to it. The client uses a node port on the surviving
+ * backend's host.
  */
 
 import { connect } from 'node:net';
@@ -15,7 +16,7 @@ const NAMESPACE = '/api/v1/namespaces/default';
 const NODE_PORT = 30_080;
 const CONNECT_EVERY_MS = 5;
 const CONNECT_DEADLINE_MS = 1500;
-/** Connections go on for so long after the API knows. */
+/** How long the client keeps connecting after the API shows the pod as not ready. */
 const OBSERVE_MS = 1500;
 const DEADLINE_MS = 60_000;
 

@@ -9,7 +9,7 @@ import { RESOLVER_ADDRESSES } from '../../../agents/node/common/resolver-address
 import { queryDns } from '../../lib/dns-client.ts';
 import { type LoadTarget, runLoad } from '../common/http-load.ts';
 
-/** On standard input. `prefix` names the Services. */
+/** The job, read from standard input. `prefix` is the start of the Services' names. */
 export type ChangesJob = {
   readonly target: LoadTarget;
   readonly prefix: string;

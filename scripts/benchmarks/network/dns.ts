@@ -25,13 +25,13 @@ type Bench = {
   readonly host: HostPlan;
   readonly ours: Server;
   readonly peer: Server;
-  /** With its version. */
+  /** The peer's name and version. */
   readonly peerName: string;
   readonly quick: boolean;
 };
 type Load = Readonly<Record<'perSecond' | 'lost' | 'cpuUs' | 'p99Ms', number>>;
 
-/** The servers take turns, so that noise hits them alike. */
+/** In each round the servers take turns, so that noise affects them equally. */
 const ROUNDS = 5;
 const SERVICES = { few: 200, many: 10_000 };
 const [UPSTREAM, COREDNS] = ['127.0.0.2', '127.0.0.3'];

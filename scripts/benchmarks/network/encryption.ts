@@ -1,4 +1,7 @@
-/** TCP throughput between pods of two hosts over VXLAN and WireGuard, and the loss in rotations. */
+/**
+ * TCP throughput between pods of two hosts over VXLAN and WireGuard, and the packet loss during key
+ * rotations.
+ */
 
 import { once } from 'node:events';
 import type { Readable } from 'node:stream';
@@ -48,7 +51,7 @@ export async function benchEncryption({ quick }: NetworkBenchOptions): Promise<r
   }
 }
 
-/** Between two new pods, which have the MTU of the current tunnel. */
+/** Measures between two new pods, so that they have the MTU of the current tunnel. */
 async function measureThroughput(
   hosts: OverlayHosts,
   label: string,
@@ -68,7 +71,7 @@ async function measureThroughput(
 }
 
 type Stream = {
-  /** Namespaces. */
+  /** The network namespaces of the client and the server. */
   readonly client: string;
   readonly server: string;
   /** The server's address. */

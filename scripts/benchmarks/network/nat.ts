@@ -54,7 +54,10 @@ export async function benchNat({ quick }: NetworkBenchOptions): Promise<readonly
   }
 }
 
-/** A tunnel as one would set it up by hand. A wireguard-go ends with its host's pid namespace. */
+/**
+ * Sets up a plain WireGuard tunnel, as an administrator would. A wireguard-go process needs no
+ * cleanup, because it ends with its host's pid namespace.
+ */
 async function connectPlainly(hosts: OverlayHosts): Promise<void> {
   const keys = PLAIN.map(() => deriveKeyPair(new Uint8Array(1)));
   for (const [at, number] of PLAIN.entries()) {

@@ -1,7 +1,7 @@
 /**
- * A program for a network namespace of its own: `<pods and policies> <Services> <nodes>`. Runs the API in
- * process and one node's proxy and policy agent on the real kernel, and prints rows as JSON.
- * No pod has a container.
+ * A program that must run in its own network namespace, with the arguments
+ * `<pods and policies> <Services> <nodes>`. It runs the API in-process, and one node's proxy and
+ * policy agent against the real kernel. It prints the table's rows as JSON. No pod has a container.
  */
 
 import { kernelConntrack } from '../../../agents/node/common/conntrack.ts';
@@ -26,7 +26,10 @@ const { client, logger: log } = await setUp();
 const nftables = openNftables();
 const sandboxes = new Map<string, Sandbox>();
 
-/** Each policy has a pod and a selector of peers to itself, and shares one of 100 pods. */
+/**
+ * Each policy selects its own pod, and has its own selector for ingress. Its egress selector
+ * matches 100 pods, and is shared with 99 other policies.
+ */
 function policyOf(index: number, port: number): NetworkPolicy {
   const pods = (key: string, value: number) => ({
     podSelector: { matchLabels: { [key]: `${value}` } },
@@ -78,7 +81,7 @@ const agent = createPolicyAgent(
 
 type Sample = { readonly ms: number; readonly cpuMs: number };
 
-/** From the end of `write` to the end of its transaction. */
+/** Measures from the end of `write` to the end of the nftables transaction that it causes. */
 async function measure(write: () => unknown): Promise<Sample> {
   const generation = await nftables.generation?.();
   await write();

@@ -22,7 +22,10 @@ const namespace = 'default';
 const ENDPOINTS = 10;
 const SERVICES = '/api/v1/namespaces/default/services';
 const SLICES = '/apis/discovery.k8s.io/v1/namespaces/default/endpointslices';
-/** A change adds an endpoint in 10.<this>.0.0/16, by which the monitors recognize it. */
+/**
+ * A change adds an endpoint in 10.<number>.0.0/16. The second octet tells measured changes from
+ * warm-up changes.
+ */
 const [MEASURED, WARM_UP] = [200, 201];
 
 const addressOf = (net: number, n: number): string => `10.${net}.${n >> 8}.${n & 255}`;
@@ -63,14 +66,14 @@ export const serviceOf = (n: number): Service => ({
   spec: { ports: [{ port: 80 }] },
 });
 
-/** Its ten endpoints, and the `added` ones. */
+/** The EndpointSlice of the `n`th Service: its ten endpoints, plus those in `added`. */
 export function sliceOf(n: number, added: readonly string[] = []): EndpointSlice {
   const ips = Array.from({ length: ENDPOINTS }, (_, at) => addressOf(100 + at, n));
   return {
     metadata: { namespace, name: `s${n}`, labels: { 'kubernetes.io/service-name': `s${n}` } },
     addressType: 'IPv4',
     ports: [{ port: 8080 }],
-    // A hundred pods a node, as in a cluster that has so many.
+    // Spread the endpoints over 1,000 node names, which gives a realistic hundred pods a node.
     endpoints: [...ips, ...added].map((ip, at) => ({
       addresses: [ip],
       nodeName: `node${(n * ENDPOINTS + at) % 1000}`,

@@ -1,6 +1,7 @@
 /**
- * Connection rate (wrk) and throughput (iperf3) from a pod through a Service, against the same path
- * without one, for Skein's proxy and for kube-proxy. All four take turns, so that noise hits them alike.
+ * Measures the connection rate (wrk) and throughput (iperf3) from a pod, through a Service and
+ * directly, for Skein's proxy and for kube-proxy. The four combinations take turns, so that noise
+ * affects them equally.
  */
 
 import { waitUntil } from '../../../src/lab/wait.ts';

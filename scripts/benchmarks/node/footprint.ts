@@ -15,12 +15,16 @@ import { type Pss, pssAmong } from './shared-memory.ts';
 
 const HOST = 'node1';
 /**
- * By then Skein has released the garbage of its first snapshot, and containerd the garbage of its
- * start, for which Go needs two of the collections that it forces every two minutes.
+ * How long the nodes idle. By then Skein has released the garbage of its first snapshot, and
+ * containerd has released its startup garbage. For that, Go needs two of the collections that it
+ * forces every two minutes.
  */
 const IDLE_MS = 20 * 60_000;
 const SAMPLE_MS = 30_000;
-/** They keep the host's namespaces, and enter them. A real machine has none of them. */
+/**
+ * The lab's own programs, which hold and enter the host's namespaces. They are not counted, because
+ * a real machine does not run them.
+ */
 const LAB_PROGRAMS = ['unshare', 'nsenter', 'sleep'];
 
 /** Builds dist/, and measures two clusters of one node side by side: on containerd and on Docker. */
@@ -64,8 +68,9 @@ export async function benchFootprint(quick: boolean): Promise<Row[]> {
 }
 
 /**
- * Returns the sizes of the last sample, but with the most pages of files that each program has had.
- * Some kernels drop unused pages of files although memory is free, which is no merit of a program.
+ * Returns the sizes of the last sample, except that each program's file-backed memory is its
+ * maximum over all samples. Some kernels drop unused file pages even when memory is free, which
+ * should not make a program look smaller.
  */
 async function settledSizes(lab: BenchLab, samples: number): Promise<Map<string, Pss>> {
   const fileMibMax = new Map<string, number>();

@@ -1,6 +1,7 @@
 /**
- * A shortage of memory that is confined to a cgroup: the rest of the machine keeps its memory. Run
- * as a program, this file is the process that takes all that the cgroup has left.
+ * Creates a memory shortage inside one cgroup, so that the rest of the machine is not affected. Run
+ * as a program, this file is the "hog": the process that allocates all the memory left in the
+ * cgroup.
  */
 
 import { fork } from 'node:child_process';
@@ -11,9 +12,12 @@ import { setTimeout as sleep } from 'node:timers/promises';
 
 const MIB = 2 ** 20;
 const ROOT = '/sys/fs/cgroup';
-/** Above the members' use at the start: room for them to grow, which the hog takes meanwhile. */
+/**
+ * The cgroup's limit is this much above its members' initial use. The members can grow into this
+ * room, and the hog takes the rest of it.
+ */
 const ROOM_MIB = 384;
-/** Below this the hog slows down, so that most of the time is spent short of memory. */
+/** With less than this left, the hog slows down, so that memory is short for most of the run. */
 const SHORT_MIB = 32;
 const SLOW_MS_PER_MIB = 250;
 
@@ -31,7 +35,10 @@ const move = (pid: number | string, group: string): void =>
 
 /** A new memory cgroup, which is removed on disposal. */
 export class MemoryShortage implements Disposable {
-  /** Below the caller's cgroup, whose limit goes on applying; cgroup v2 does not allow that. */
+  /**
+   * With cgroup v1, the group is below the caller's, so the caller's limit still applies. cgroup v2
+   * does not allow that, so there the group is below the root.
+   */
   readonly #group = join(isV1 ? OWN : ROOT, `skein-bench-pressure-${process.pid}`);
 
   constructor() {
@@ -54,8 +61,9 @@ export class MemoryShortage implements Disposable {
   }
 
   /**
-   * Limits the cgroup and keeps it full until `signal`: the kernel takes the members' page cache,
-   * then kills the hog, and another starts. Returns the limit and the number of OOM kills.
+   * Limits the cgroup and keeps it full until `signal` aborts. The kernel first reclaims the
+   * members' page cache and then kills the hog, after which a new hog starts. Returns the limit and
+   * the number of OOM kills.
    */
   async exhaust(signal: AbortSignal): Promise<{ limitMib: number; kills: number }> {
     const limitMib = Math.ceil(unreclaimableMib(this.#group)) + ROOM_MIB;
@@ -95,11 +103,11 @@ if (import.meta.main) {
   const group = process.argv[2] ?? '';
   process.once('disconnect', () => process.exit());
   move(process.pid, group);
-  // As a BestEffort pod.
+  // Use the OOM score of a BestEffort pod.
   writeFileSync('/proc/self/oom_score_adj', '1000');
   const limitMib = Number(read(group, LIMIT)) / MIB;
   const held: Buffer[] = [];
-  // With swap nothing kills it: it ends by itself.
+  // With swap, the hog may never be killed, so it stops at a fixed size.
   while (held.length < 2 * ROOM_MIB) {
     held.push(Buffer.alloc(MIB, 1));
     if (limitMib - unreclaimableMib(group) < SHORT_MIB) await sleep(SLOW_MS_PER_MIB);

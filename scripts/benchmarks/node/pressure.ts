@@ -13,12 +13,12 @@ import type { Row } from '../common/report.ts';
 import { MemoryShortage } from './memory-shortage.ts';
 
 const BURNERS = 4 * availableParallelism();
-/** Ends with its parent, however that ends. */
+/** A busy loop that stops when its parent exits, even if the parent is killed. */
 const BURN = 'while kill -0 $PPID; do :; done';
 /** One get and one patch begin at this interval, whether or not earlier ones have returned. */
 const INTERVAL_MS = 50;
 const CONFIG_MAPS = '/api/v1/namespaces/default/configmaps';
-/** Patches go round, so that they do not wait for each other. */
+/** The patches rotate over this many objects, so that they do not wait for each other. */
 const OBJECTS = 20;
 
 type Sample = { readonly method: string; readonly ms: number; readonly isOk: boolean };

@@ -1,13 +1,14 @@
 /**
- * The proportional set size (PSS) of some processes, as if the machine ran no others. The kernel's
- * own figure also divides a page among others that map it, such as the benchmark's own runtime.
+ * Computes the proportional set size (PSS) of a set of processes as if the machine ran no others.
+ * The kernel's own figure divides a page among all processes that map it, including unrelated ones
+ * such as the benchmark's own Node.
  */
 
 import { open, readFile } from 'node:fs/promises';
 import { pageBytes } from '../../../src/lib/linux/page-size.ts';
 
 export type Pss = {
-  /** No file holds these pages, so the kernel cannot drop them. */
+  /** Pages that are not backed by a file, so the kernel cannot drop them. */
   readonly anonymousMib: number;
   readonly fileMib: number;
 };
@@ -23,8 +24,8 @@ const OF_FILE = 1n << 61n;
 const FRAME = (1n << 55n) - 1n;
 
 /**
- * Returns the PSS of each process, by pid, without those that have ended meanwhile. Throws unless it
- * runs as root, who alone sees page frames.
+ * Returns the PSS of each process by pid, and omits processes that have ended. Throws unless it
+ * runs as root, because only root can see page frame numbers.
  */
 export async function pssAmong(pids: readonly number[]): Promise<Map<number, Pss>> {
   const pages = new Map<number, Page[]>();

@@ -35,7 +35,10 @@ const SETTLE_MS = 5000;
 const POLL_MS = 10;
 const READY_DEADLINE_MS = 60_000;
 const INSTALL = 'apt-get install -y --no-install-recommends /srv/package.deb';
-/** The disk is this machine's: its usage must not evict pods or delete images. */
+/**
+ * The hosts share this machine's disk. These flags keep its usage from evicting pods or deleting
+ * images.
+ */
 const FLAGS = '--eviction-hard="memory.available<100Mi" --image-gc-high-threshold-percent=100';
 
 /** Needs the Debian roots of scripts/lib/debian-roots.sh. */
@@ -91,7 +94,10 @@ export async function startEmptyHost(lab: string, program: string): Promise<LabC
   return cluster;
 }
 
-/** Adds to `times`, and leaves the host without a node. */
+/**
+ * Measures a first start, a restart and `skein status`, and adds the samples to `times`. Leaves the
+ * host without a node.
+ */
 export function measureRound(
   cluster: LabCluster,
   program: string,
@@ -138,8 +144,8 @@ async function timeStart(
 }
 
 /**
- * The Node's condition outlasts a restart, so it is not enough. The checks pass only once this
- * process has its state and a quorum, and has itself listed Docker's containers.
+ * The Node's Ready condition survives a restart, so it is not enough. The health checks pass only
+ * when the new process has loaded its state, has a quorum, and has listed Docker's containers.
  */
 function isReady(status: NodeStatusReport | undefined): boolean {
   if (status === undefined) return false;

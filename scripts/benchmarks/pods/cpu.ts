@@ -46,7 +46,7 @@ const OURS = {
 } as const;
 
 type SideName = keyof typeof OURS | 'release';
-/** As a share of the release's figure. */
+/** The goal of each side, as a share of the release's figure. */
 type Goals = Partial<Record<SideName, number>>;
 type Side = {
   readonly name: SideName;
@@ -116,7 +116,9 @@ async function costOfStarts(sides: readonly Side[]): Promise<Round<StartCost>> {
   return round;
 }
 
-/** The pods of all sides are being probed. */
+/**
+ * Measures the CPU time of one exec probe. The probed pods must already be running on all sides.
+ */
 async function costOfProbes(sides: readonly Side[]): Promise<Round> {
   const costs = sides.map(async ({ name, workload, readCpu }) => {
     const file = `${workload.lab.directory(HOST)}/root${COUNTER}/count`;
@@ -129,7 +131,10 @@ async function costOfProbes(sides: readonly Side[]): Promise<Round> {
   return new Map(await Promise.all(costs));
 }
 
-/** One pod at a time, each until it is Ready. The sides take turns. Returns each wait, in ms. */
+/**
+ * Starts pods one at a time, and waits until each is Ready. The sides take turns. Returns the
+ * waiting times in milliseconds.
+ */
 async function startPods(sides: readonly Side[], spec: object): Promise<Round<number[]>> {
   const waits = new Map<SideName, number[]>(sides.map(({ name }) => [name, []]));
   for (let index = 0; index < PODS_PER_ROUND; index++) {

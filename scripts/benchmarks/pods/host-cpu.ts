@@ -1,4 +1,4 @@
-/** Counts the CPU time of all processes of a lab's host, also of those that live for a moment. */
+/** Counts the CPU time of all processes of a lab's host, including short-lived ones. */
 
 import { existsSync } from 'node:fs';
 import { mkdir, readFile, writeFile } from 'node:fs/promises';
@@ -10,8 +10,9 @@ import { loadLab } from '../../../src/lab/state.ts';
 import { readProcessStat } from '../../../src/lib/linux/process-stat.ts';
 
 /**
- * Milliseconds. `runtime` is dockerd, containerd, the shims and runc or crun. `skein` is Skein. The
- * CNI plugins count for the program that runs them: Skein on Docker, else containerd. The rest of `all` is spent in the pods' cgroups.
+ * CPU time in milliseconds. `runtime` covers dockerd, containerd, the shims, and runc or crun.
+ * `skein` is the Skein process. The CNI plugins count for the program that runs them: Skein with
+ * Docker, otherwise containerd. The rest of `all` is spent in the pods' cgroups.
  */
 export type HostCpu = { readonly all: number; readonly skein: number; readonly runtime: number };
 
@@ -19,8 +20,9 @@ const IS_V2 = existsSync('/sys/fs/cgroup/cgroup.controllers');
 const HIERARCHY = IS_V2 ? '/sys/fs/cgroup' : '/sys/fs/cgroup/cpuacct';
 
 /**
- * Moves the processes of a host without pods below the cgroup of its containers, which the lab
- * removes at its end. Returns the function that reads the times.
+ * Moves the host's processes into two new cgroups, `skein` and `runtime`. They are below the cgroup
+ * of the host's containers, so the lab removes them when it goes down. The host must have no pods
+ * yet. Returns a function that reads the CPU times.
  */
 export async function meterHost(lab: string, name: string): Promise<() => Promise<HostCpu>> {
   const { plan, state } = await loadLab(lab);

@@ -10,7 +10,7 @@ import { type BenchLab, startBenchLab } from '../common/lab.ts';
 import { median, type Row } from '../common/report.ts';
 
 const PODS = 4;
-/** With Docker's JSON, 30 MB. */
+/** The lines that each pod writes. In Docker's JSON log format they take 30 MB. */
 const LINES = 180_000;
 const DEADLINE_MS = 300_000;
 const WORD = 'timeout';

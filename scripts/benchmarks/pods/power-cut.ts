@@ -54,7 +54,10 @@ async function podsReturn(workload: Workload, count: number): Promise<Return> {
   return { docker, first, half, all: await whenBack(count) };
 }
 
-/** Docker starts the containers that it has, where Skein, like a kubelet, creates new ones. */
+/**
+ * The baseline with plain Docker. It restarts the existing containers, whereas Skein, like a
+ * kubelet, creates new ones.
+ */
 async function containersReturn(workload: Workload, count: number): Promise<number> {
   await workload.raw('create', count);
   workload.endWatch();
@@ -65,16 +68,22 @@ async function containersReturn(workload: Workload, count: number): Promise<numb
   return seconds;
 }
 
-/** Resolves when Docker answers again, with a clock of the seconds since the power came back. */
+/**
+ * Cuts the host's power and boots it. Resolves when Docker answers, with a function that returns
+ * the seconds since the power came back.
+ */
 async function cutPower({ lab }: Workload): Promise<() => number> {
   await lab.kill(HOST, true);
   const started = performance.now();
-  // With hundreds of dead containers Docker may need longer than one call waits for it.
+  // With hundreds of dead containers, Docker may take longer to start than `bootHost` waits.
   await waitUntil('Docker', () => lab.bootHost(HOST).then(() => true), WAIT);
   return () => (performance.now() - started) / 1000;
 }
 
-/** Until the node has reported, a pod is Ready from before the cut. */
+/**
+ * Also requires a restart, because a pod keeps its Ready status from before the power cut until the
+ * node reports again.
+ */
 function isBack(pod: WatchedPod): boolean {
   const [main] = (pod.status as ContainerStatuses | undefined)?.containerStatuses ?? [];
   return isReady(pod) && (main?.restartCount ?? 0) > 0;

@@ -1,6 +1,7 @@
 /**
- * A program, run on a lab's host: does with Docker and the CNI plugins alone what pods need.
- * Sandbox, network, container: no API, no probes, no status.
+ * A program that runs on a lab's host. It does the work that pods need with only Docker and the CNI
+ * plugins: a sandbox, its network and a container, but no API, probes or status. `abreast` is the
+ * number of pods that it works on at once.
  *
  *     create <pods> <abreast>    creates and starts them, and prints how many seconds that took
  *     restart <pods> <abreast>   likewise starts and connects those that a power cut has ended
@@ -16,7 +17,7 @@ export type RawVerb = keyof typeof VERBS;
 
 const IMAGE = 'busybox:latest';
 const COMMAND = ['sleep', '100000'];
-/** A power cut empties it. */
+/** This folder is below /run, so a power cut empties it. */
 const STATE = '/run/raw-containers';
 /** Does not overlap the pod CIDR. */
 const SUBNET = '10.199.0.0/16';

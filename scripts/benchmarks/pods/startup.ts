@@ -1,7 +1,10 @@
 /**
- * How soon pods run on one host whose images are there: a single one, in phases; 30 and 100 replicas beside the same work done
- * with Docker and the CNI plugins alone in the same run; how soon a hundred are gone; what a full node costs at rest; and
- * how soon its pods are back after a power cut.
+ * Measures pods on one host that already has their image:
+ * - the start of a single pod, by phase;
+ * - the start of 30 and 100 replicas, beside the same work with only Docker and the CNI plugins;
+ * - the deletion of those replicas;
+ * - the CPU use of a full node while it is idle;
+ * - the time until its pods are back after a power cut.
  */
 
 import type { ChildProcess } from 'node:child_process';
@@ -14,14 +17,17 @@ import type { Row } from '../common/report.ts';
 import { benchPowerCut } from './power-cut.ts';
 import { DEADLINE_MS, HOST, PODS, SPEC, Workload } from './workload.ts';
 
-/** As many as a node takes. */
+/** The default maximum number of pods on a node. */
 const FULL = 110;
 const IDLE_MS = 30_000;
 const SETTLE_MS = 5_000;
 const SCRAPE_MS = 10_000;
 /** The kernel counts processor time in hundredths of a second. */
 const TICKS_PER_SECOND = 100;
-/** How many pods' containers Docker alone starts at once: what is faster the first time counts, and is kept. */
+/**
+ * The numbers of pods that plain Docker starts at once. The first comparison tries both, and later
+ * comparisons use the faster.
+ */
 const RAW_ABREAST: readonly number[] = [8, 100];
 
 export type PodBenchOptions = {
@@ -33,7 +39,7 @@ export type PodBenchOptions = {
   readonly idle?: number;
 };
 
-/** All lines about pods. */
+/** Returns all of the table's rows about pods. */
 export async function benchPods(lab: BenchLab, options: PodBenchOptions = {}): Promise<Row[]> {
   const { singles = 50, replicas = [30, 100], idle = FULL } = options;
   const client = await ApiClient.fromKubeconfig(lab.kubeconfig);
@@ -53,7 +59,7 @@ export async function benchPods(lab: BenchLab, options: PodBenchOptions = {}): P
   }
 }
 
-/** Moments of one pod, wall time in milliseconds; in their order. */
+/** The points in a pod's start, in order. `Moments` has their wall times in milliseconds. */
 const PHASES = ['asked', 'scheduled', 'made', 'sandbox', 'network', 'container', 'ready'] as const;
 type Phase = (typeof PHASES)[number];
 type Moments = Partial<Record<Phase, number>>;

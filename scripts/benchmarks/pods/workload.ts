@@ -11,7 +11,7 @@ export const PODS = '/api/v1/namespaces/default/pods';
 export const DEADLINE_MS = 300_000;
 
 export const SPEC = {
-  // With none the API forgets pods before their containers have ended.
+  // With a grace period of 0, the API would remove pods before their containers have ended.
   terminationGracePeriodSeconds: 30,
   containers: [
     {
@@ -39,7 +39,9 @@ export class Workload {
     this.lab = lab;
   }
 
-  /** Begins at its first use, and again after `endWatch`. */
+  /**
+   * The watch of the pods. It starts at its first use, and again at the first use after `endWatch`.
+   */
   get watch(): PodWatch {
     if (this.#watch === undefined) {
       this.#watch = new PodWatch(this.client, HOST, PODS);
@@ -48,7 +50,9 @@ export class Workload {
     return this.#watch;
   }
 
-  /** A watch does not notice that its host has lost power. */
+  /**
+   * Stops the watch. Call this before a power cut, which the watch's connection would not notice.
+   */
   endWatch(): void {
     this.#stop.abort();
     this.#stop = new AbortController();
@@ -83,7 +87,7 @@ export class Workload {
     return (performance.now() - started) / 1000;
   }
 
-  /** Seconds that Docker and the CNI plugins alone need to do that for `count` pods. */
+  /** Returns the seconds that plain Docker and the CNI plugins need for `verb` on `count` pods. */
   async raw(verb: RawVerb, count: number, abreast = RAW_ABREAST): Promise<number> {
     const command = [process.execPath, RAW, verb, String(count), String(abreast)];
     const { code, stdout, stderr } = await this.lab.tryOnHost(HOST, command, DEADLINE_MS);

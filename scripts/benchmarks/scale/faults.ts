@@ -11,7 +11,7 @@ import { calmDown, costOf, PODS, readyPods } from './workload.ts';
 export type Scene = {
   readonly lab: string;
   readonly client: ApiClient;
-  /** Of the replicas, the leader first. */
+  /** The pids of the replicas, the leader's first. */
   readonly pids: readonly number[];
 };
 
@@ -37,7 +37,10 @@ export async function measureDeadNode({ lab, client }: Scene, name: string): Pro
   return noticedMs;
 }
 
-/** Follows the eviction of the first nodes only: at upstream's rate 300 take 50 minutes. */
+/**
+ * Follows the eviction of only the first few nodes. At Kubernetes' eviction rate, 300 nodes would
+ * take 50 minutes.
+ */
 export async function measureZoneLoss({ lab, client }: Scene, pods: number): Promise<ZoneLoss> {
   const path = `/api/v1/nodes?labelSelector=${ZONE_LABEL}%3D${ZONE}`;
   const list = async (at: string) => JSON.parse(await client.send('GET', at)).items as Listed[];

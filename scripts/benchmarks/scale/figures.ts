@@ -4,7 +4,7 @@ import { tableOf } from '../common/report.ts';
 
 export type Size = { readonly nodes: number; readonly pods: number };
 
-/** Some work: its time, and the CPU time of each replica, the leader first. */
+/** The cost of some work: its wall time, and the CPU time of each replica, the leader's first. */
 export type Cost = { readonly wallMs: number; readonly cpuMs: readonly number[] };
 
 export type ZoneLoss = {
@@ -40,7 +40,7 @@ export const SIZES: Readonly<Record<'full' | 'quick', readonly Size[]>> = {
   full: [10, 100, 1000].map((nodes) => ({ nodes, pods: 100 * nodes })),
   quick: [{ nodes: 10, pods: 200 }],
 };
-/** A node has room for 250, and takes over some of a lost zone. */
+/** A hollow worker has room for 250 pods, and needs spare room for the pods of a lost zone. */
 const PODS_PER_NODE_MAX = 150;
 /** Three in each zone. */
 const NODES_MIN = 9;

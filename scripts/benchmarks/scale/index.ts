@@ -43,7 +43,9 @@ import {
 type Pace = (typeof PACES)[keyof typeof PACES];
 type Stage = Scene & {
   readonly target: LoadTarget;
-  /** Unlike `client`, repeats what an overloaded replica has interrupted. */
+  /**
+   * A client that, unlike `client`, retries requests that an overloaded replica has interrupted.
+   */
   readonly patient: ApiClient;
   readonly roles: Roles;
   readonly skeinPid: BenchLab['skeinPid'];
@@ -53,7 +55,7 @@ const LAB = 'benchscale';
 const REAL_WORKER = 'node4';
 /** Room for 2,048 nodes. */
 const FLAGS = ['--cluster-cidr=10.240.0.0/13'];
-/** A node collects the garbage of its start for the last time some 40 s after it. */
+/** `settleMs` lets a node finish its last garbage collection for startup, after about 40 s. */
 const PACES = {
   full: { settleMs: 45_000, idleMs: 30_000, deaths: 5 },
   quick: { settleMs: 3000, idleMs: 10_000, deaths: 1 },
@@ -71,13 +73,16 @@ export async function benchScale(
     const { figures, nodes } = await measureLab(program, size, PACES[quick ? 'quick' : 'full']);
     const kubernetes = await measureKubernetes(LAB, programs, { nodes, pods: scheduledOf(size) });
     all.push({ ...size, ...figures, kubernetes });
-    // The next size may take half an hour, or fail.
+    // Print the results so far, because the next size may take half an hour, or fail.
     if (all.length < sizes.length) console.log(scaleTable(all));
   }
   return `Peer: ${programs.versions}.\n\n${scaleTable(all)}`;
 }
 
-/** The first leader serves the requests. Also resolves with the hollow workers' Nodes. */
+/**
+ * Measures one size. Requests go to the replica that is the leader at the start. Also resolves with
+ * the hollow workers' Nodes.
+ */
 async function measureLab(program: string, size: Size, pace: Pace) {
   const lab = await startBenchLab(LAB, 3, { program, workers: 1, flags: FLAGS });
   try {
@@ -135,7 +140,8 @@ async function measure(
   }
   await schedule(client, target, WARM_UP_PODS);
   const scheduling = await timed('scheduling', () => schedule(client, target, scheduledOf(size)));
-  // The CPU times up to here tell the leader from its followers. The later ones add up all replicas.
+  // The CPU times so far are reported by role, so the leader must not have changed. The later ones
+  // add up all replicas.
   await checkRoles(LAB, roles);
   await client.send('DELETE', `${PODS}?gracePeriodSeconds=0`);
   const few = podsAtFaults(size);
@@ -145,8 +151,9 @@ async function measure(
   };
   await timed('first pods', () => run(client, few, 0));
   const zone = await step('zone', () => measureZoneLoss(stage, few));
-  // Only the largest size overloads the replicas. There the steps below take over a minute, so a gap
-  // in a watch adds little to their times, while it would falsify the short times above.
+  // Only these steps use the client that retries. Only the largest size overloads the replicas, and
+  // there these steps take over a minute, so a gap in a watch adds little. It would distort the
+  // short times above.
   const back = await step('power cut', () => measurePowerCut({ ...stage, client: patient }, few));
   const running = await timed('all pods', () => run(patient, pods, few));
   const after = await step("a worker's memory", () => residentMib(workerPid));

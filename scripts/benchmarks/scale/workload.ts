@@ -13,9 +13,9 @@ export const PODS = '/api/v1/namespaces/default/pods';
 /** For one wait; 100,000 pods take 20 to 40 minutes on two cores. */
 export const DEADLINE_MS = 90 * 60_000;
 
-/** Scheduled beforehand, so that loading the code is not counted. */
+/** These pods are scheduled before the measurement, so that loading the code is not counted. */
 export const WARM_UP_PODS = 100;
-/** Of one Deployment. */
+/** The most replicas of one Deployment. */
 export const REPLICAS_MAX = 250;
 
 const DEPLOYMENTS = '/apis/apps/v1/namespaces/default/deployments';
@@ -53,7 +53,7 @@ export async function schedule(
   await client.watchUntil(`${PODS}?fieldSelector=spec.nodeName%3D`, (pods) => pods.length === 0);
 }
 
-/** Creates Deployments until they have `pods` in all; earlier ones have `had`. */
+/** Creates Deployments to bring the total number of pods from `had` to `pods`. */
 export async function deploy(client: ApiClient, pods: number, had = 0): Promise<void> {
   for (const one of deploymentsOf(pods, had)) await client.send('POST', DEPLOYMENTS, one);
 }
@@ -82,7 +82,9 @@ export function readyPods(client: ApiClient, isDone: (ready: number) => boolean)
   );
 }
 
-/** Resolves when no process uses a third of a core any more, so that earlier work is not counted. */
+/**
+ * Resolves when each process uses less than a third of a core, so that earlier work is not counted.
+ */
 export async function calmDown(pids: readonly number[]): Promise<void> {
   const isCalm = async () => {
     const { cpuMs, wallMs } = await costOf(pids, () => pause(CALM_MS));

@@ -21,11 +21,15 @@ const ALLOWED: Readonly<Record<string, number>> = {
   // Connections that are kept alive to Docker and to clients.
   'open files of the process': 16,
   'active handles of the process': 16,
-  // Behind a snapshot the log keeps up to 32 MiB; the rest is compiled code. Over two thousand pods 20 KiB of each would show.
+  // The Raft log keeps up to 32 MiB of entries behind a snapshot, and the rest is for compiled
+  // code. With two thousand pods, a leak of 20 KiB per pod would exceed this limit.
   'memory of the process after collection, MiB': 40,
 };
 
-/** Run on the host; a line `<what>: <number>` each. $1 names the host's control group. */
+/**
+ * A script for the host that prints a line `<what>: <number>` for each count. $1 names the host's
+ * control group.
+ */
 const COUNT = `
 echo "containers: $(docker ps -aq | wc -l)"
 echo "volumes of Docker: $(docker volume ls -q | wc -l)"
@@ -54,7 +58,8 @@ export async function figuresOf(lab: LabCluster, host: string): Promise<Figures>
 export async function processFiguresOf(lab: LabCluster, host: string): Promise<Figures> {
   const pid = await lab.pid(host);
   const files = await readdir(`/proc/${pid}/fd`);
-  // Opens the inspector on the host's own loopback. Each time: a node that restarts keeps its pid.
+  // Open the inspector on the host's loopback. Do so every time, because a node that restarts keeps
+  // its pid.
   process.kill(pid, 'SIGUSR1');
   const inside = numbersOf(await lab.onHost(host, [process.execPath, PROBE]));
   return { 'open files of the process': files.length, ...inside };
@@ -69,7 +74,10 @@ export function compareFigures(before: Figures, after: Figures): readonly Compar
   });
 }
 
-/** The lines `<what>: <number>` of a text. Throws at any other line: a count that failed is no zero. */
+/**
+ * Parses lines of the form `<what>: <number>`. Throws on any other line, so that a failed count is
+ * not mistaken for zero.
+ */
 export function numbersOf(text: string): Figures {
   const figures: Record<string, number> = {};
   for (const line of text.trim().split('\n')) {

@@ -1,4 +1,7 @@
-/** The pods of a soak, drawn from a seed: a shape for every resource that a pod can use on its node. Pure. */
+/**
+ * The pods of a soak test, chosen at random from a seed. There is a kind of pod (a "shape") for
+ * every resource that a pod can use on its node. Pure.
+ */
 
 import type { Random } from '../../../src/lib/random.ts';
 
@@ -114,7 +117,10 @@ const SHAPES: Readonly<Record<string, (index: number) => Shape>> = {
 
 export const SOAK_SHAPES: readonly string[] = Object.keys(SHAPES);
 
-/** The pod number `index`. The first ones take each shape once; those after them are drawn. */
+/**
+ * Returns pod number `index`. The first pods take each shape once, and later pods get a random
+ * shape.
+ */
 export function soakPod(index: number, random: Random): SoakPod {
   const shape = SOAK_SHAPES[index] ?? random.pick(SOAK_SHAPES);
   const make = SHAPES[shape];

@@ -1,6 +1,7 @@
 /**
- * A program: queries the Node process whose inspector listens on this host's loopback (SIGUSR1 opens it) for its resources after a
- * garbage collection, and prints it as lines `<what>: <number>`.
+ * A program that connects to the Node process whose inspector listens on this host's loopback
+ * (SIGUSR1 opens it). It forces a garbage collection, and prints the process's resource use as
+ * lines `<what>: <number>`.
  */
 
 const INSPECTOR = 'http://127.0.0.1:9229/json/list';

@@ -43,7 +43,7 @@ const POD_DEADLINE_MS = 120_000;
 /** Deadline for cleanup that runs in the background. */
 const SETTLE_MS = 90_000;
 const SETTLE_LOOK_MS = 5_000;
-/** Pods of 2 kB that never run. */
+/** The number of pods that `fillCaches` creates. They have 2 kB each, and never run. */
 const CACHED_PODS = 8_000;
 const REPORT_EVERY = 100;
 /** Length of the node's log tail that is shown when a soak aborts. */
@@ -64,7 +64,8 @@ export async function runSoak(options: SoakOptions): Promise<SoakOutcome> {
     await soak.prepare(stop.signal);
     await fillCaches(bench.target(0));
     await soak.forget();
-    // Every shape once, so that resources which the first pod creates for good are part of the first count.
+    // Run every shape first, so that the first count includes resources that are created once and
+    // then kept.
     await soak.run(SOAK_SHAPES.length * 2, Number.POSITIVE_INFINITY, seededRandom(0));
     const before = await soak.settled();
     report('counted; the soak begins');
@@ -83,8 +84,8 @@ export async function runSoak(options: SoakOptions): Promise<SoakOutcome> {
 }
 
 /**
- * A node keeps the newest objects it has read, 16 MiB of their text, until others take their place. Full of these before the
- * first count, it cannot pass for a leak that fills up.
+ * A node caches the objects that it has read most recently, up to 16 MiB of their text. Filling
+ * that cache before the first count keeps its growth from looking like a leak.
  */
 async function fillCaches(target: LoadTarget): Promise<void> {
   const load = { connections: 8, count: CACHED_PODS };
@@ -134,7 +135,7 @@ class Soak {
     throw new Error('pods that nobody runs are not gone');
   }
 
-  /** Creates and deletes up to `count` pods; answers how many. */
+  /** Creates and deletes up to `count` pods, and returns how many it created. */
   async run(count: number, minutes: number, random: Random): Promise<number> {
     const started = performance.now();
     let next = 0;
@@ -154,13 +155,16 @@ class Soak {
     return next;
   }
 
-  /** Counts until no figure exceeds `before` (without it, the previous count), or until the deadline. */
+  /**
+   * Repeats the count until no figure exceeds `before`, or until the deadline. Without `before`,
+   * each count is compared with the previous one.
+   */
   async settled(before?: Figures): Promise<Figures> {
     const deadline = performance.now() + SETTLE_MS;
     let last: Figures | undefined;
     await takeSnapshot(this.#controlSocket);
     for (;;) {
-      // Events are objects of their own, which live for an hour.
+      // Delete the Events, which would otherwise use memory for an hour.
       await this.#client.json(HOST, `${NAMESPACE}/events`, { method: 'DELETE' });
       const figures = await figuresOf(this.#lab, HOST);
       const earlier = before ?? last;

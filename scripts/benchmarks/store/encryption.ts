@@ -1,6 +1,7 @@
 /**
- * The cost of encryption at rest: `node scripts/benchmarks/store/encryption.ts`. Next to each figure the same
- * without encryption, and the cipher alone, which is the limit.
+ * The cost of encryption at rest: `node scripts/benchmarks/store/encryption.ts`. Each figure is
+ * shown beside the same work without encryption, and beside the cipher alone, which is the lowest
+ * possible cost.
  */
 
 import { createCipheriv, randomBytes } from 'node:crypto';

@@ -1,8 +1,9 @@
 /**
- * The resident memory that objects of several sizes and kinds add to a replica, beside the estimate
- * from which the store's quota is derived (src/store/footprint.ts). Each row has a fresh replica with
- * simulated pods. The replica inherits Node's flags and the allocator's variables, so
- * `MALLOC_MMAP_THRESHOLD_=16384 node --optimize-for-size` gives those of a board.
+ * Measures the resident memory that objects of several sizes and kinds add to a replica, beside the
+ * estimate from which the store's quota is derived (src/store/footprint.ts). Each row uses a fresh
+ * replica with simulated pods. The replica inherits Node's flags and the allocator's variables, so
+ * `MALLOC_MMAP_THRESHOLD_=16384 node --optimize-for-size` gives the settings of a machine with at
+ * most 1 GiB.
  */
 
 import { mkdtemp, readFile, rm } from 'node:fs/promises';
@@ -21,7 +22,10 @@ import { launcherRuntime } from '../common/launcher.ts';
 
 type Sample = {
   readonly path: string;
-  /** A third of them are created before the first reading, to warm up the code and the caches. */
+  /**
+   * How many objects to create. A third are created before the first reading, to warm up the code
+   * and the caches.
+   */
   readonly count: number;
   readonly fields: (name: string) => object;
 };
@@ -41,7 +45,7 @@ const configMaps = (count: number, bytes: number): Sample => ({
 const SAMPLES: Record<string, Sample> = {
   tiny: configMaps(45_000, 10),
   medium: configMaps(18_000, 4_000),
-  // Just above the size from which a board gives each buffer whole pages.
+  // Just above the mmap threshold of a small machine, from which each buffer takes whole pages.
   mapped: configMaps(6_000, 16_400),
   large: configMaps(600, 500_000),
   pods: { path: `${CORE}/pods`, count: 12_000, fields: () => ({ spec: POD_SPEC }) },

@@ -20,7 +20,7 @@ import { LOADS, type Load, type Turn, threeNodesTable, WARM_UP } from './table.t
 
 const FRESH = [LOADS.freshFollower, LOADS.freshLeader];
 const ROUNDS = { full: 3 * FRESH.length, quick: 1 };
-/** Both products have work of their own for some seconds after they say that they are ready. */
+/** Both products are still busy with startup work for some seconds after they report ready. */
 const SETTLE_MS = { full: 6000, quick: 2000 };
 const CLIENT_WARM_UP_REQUESTS = 3000;
 
@@ -34,7 +34,7 @@ export async function benchThreeNodes({ quick, pathOf }: PartOptions): Promise<R
     const cleanup = new AsyncDisposableStack();
     await using _ = endAtDisposalOrSignal(() => cleanup.disposeAsync());
     const sites = await startSites(cleanup, programs);
-    // Who goes first changes after each pair of rounds, so it does not depend on the first load.
+    // Swap the order after each pair of rounds, so that it is independent of the first load.
     if (Math.floor(round / FRESH.length) % 2 === 1) sites.reverse();
     await pause(SETTLE_MS[pace]);
     const fresh = FRESH[round % FRESH.length] as Load;

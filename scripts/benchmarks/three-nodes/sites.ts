@@ -44,7 +44,8 @@ export async function startSites(
 }
 
 async function skeinSite(lab: BenchLab, hosts: readonly HostPlan[]): Promise<Site> {
-  // A node joins as a learner, and a write waits for no learner.
+  // Wait until all nodes are voters. A node joins as a learner, and writes do not wait for
+  // learners.
   const endMs = performance.now() + VOTERS_MS;
   while ((await rolesOf(lab.name)).learners.length > 0) {
     if (performance.now() > endMs) throw new Error(`not all nodes of lab ${lab.name} vote`);

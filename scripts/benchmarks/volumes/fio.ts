@@ -11,7 +11,7 @@ export type DiskFigures = {
 
 export type FioOptions = {
   readonly directory: string;
-  /** Of the file. */
+  /** The name of fio's job, after which its test file is named. */
   readonly name: string;
   readonly sizeMib: number;
   /** Runs before the reads. Default: nothing. */
@@ -25,8 +25,8 @@ const SEQUENTIAL = '--bs=1M --direct=1 --ioengine=libaio --iodepth=4';
 const SCATTERED = '--bs=4k --direct=1 --ioengine=libaio --iodepth=16';
 
 /**
- * `run` runs a command where the directory is. The file stays, so that the next one gets blocks that
- * were never written.
+ * Measures with fio. `run` runs a command on the machine that has the directory. The test file is
+ * not deleted, so that the next file gets blocks that were never written.
  */
 export async function measureDisk(
   run: (args: string[]) => Promise<string>,

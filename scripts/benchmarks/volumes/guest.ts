@@ -1,4 +1,7 @@
-/** Replicated volumes on the kernel's NBD client, which no lab's host uses, beside those of 0.5.0. */
+/**
+ * Measures replicated volumes on the kernel's NBD client, beside those of release 0.5.0. It uses a
+ * virtual machine (the guest), because a lab's hosts do not use that client.
+ */
 
 import { runCommand } from '../../../src/lib/linux/command.ts';
 import { buildPostgresqlImage, tpsOf } from '../../../test/e2e/replicated-volumes/postgresql.ts';

@@ -1,4 +1,7 @@
-/** A replicated volume: its speed, its cost, and its pauses at a host's death. */
+/**
+ * Measures a replicated volume: its speed, its memory and CPU use, and how long writes pause when a
+ * host dies.
+ */
 
 import { readFile } from 'node:fs/promises';
 import { pause } from '../../../src/lab/wait.ts';
@@ -36,7 +39,7 @@ export async function benchVolumes(quick: boolean): Promise<Row[]> {
   }
 }
 
-/** The release gets a lab of its own meanwhile. */
+/** Compares with release 0.5.0, which runs in a second lab during the measurement. */
 async function speedRows(workload: Workload, rounds: number): Promise<Row[]> {
   const { program } = await installRelease('0.5.0');
   const released = await VolumeLab.start({ name: 'benchvol-old', nodes: 2, program });
@@ -68,7 +71,7 @@ async function cpuShare(pids: readonly number[], seconds: number): Promise<strin
   return `${((100 * ((await cpuSecondsOf(pids)) - before)) / seconds).toFixed(1)} % of a core`;
 }
 
-/** It deletes the workload, to measure the nodes without it. */
+/** Measures idle CPU use with the workload, and then deletes the workload to measure without it. */
 async function idleRows(workload: Workload, seconds: number): Promise<Row[]> {
   const { lab } = workload;
   const nodes = await Promise.all(lab.hosts.map((host) => lab.cluster.pid(host)));
@@ -84,7 +87,7 @@ async function idleRows(workload: Workload, seconds: number): Promise<Row[]> {
 }
 
 async function pidsOf(workload: Workload): Promise<number[]> {
-  // A supervisor's `sleep` ends within a second of the start.
+  // Leave out a supervisor's `sleep` process, which exits within a second.
   const lasting = (await workload.processes()).filter(
     ({ command }) => !command.includes('sleep 1'),
   );

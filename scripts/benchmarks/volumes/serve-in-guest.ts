@@ -45,7 +45,7 @@ const step = {
   primaryKey: session.key,
   withDigests: false,
 } as const;
-// A receiver takes a random port, so each needs an address of its own.
+// A receiver picks a random port, so each gets its own address to avoid collisions.
 const address = `127.0.${Number(isReleased) + 1}.${Number(writesThrough) + 1}`;
 await receiver.start({ ...step, address, sizeBytes: SIZE_BYTES }, signal);
 const peer = receiver.observe();

@@ -8,7 +8,7 @@ import type { Row } from '../common/report.ts';
 import { diskRows, inTurns, PGBENCH_SECONDS, pgbenchRow } from './compare.ts';
 import { type DiskFigures, measureDisk } from './fio.ts';
 
-/** The same thing of this version, and of release 0.5.0. */
+/** A value for this version, and the corresponding value for release 0.5.0. */
 export type Pair<T> = readonly [own: T, released: T];
 
 const FILE_MIB = 96;
@@ -39,7 +39,7 @@ export async function pgbenchRows(labs: Pair<VolumeLab>, rounds: number): Promis
       host: lab.soundHost,
     });
   const local = await start(labs[0], 'local', '10.96.54.1');
-  // One after the other: a volume times its disk when it is mounted.
+  // Start them one after the other, because a volume measures its disk's speed when it is mounted.
   const replicated = [
     await start(labs[0], 'replicated', '10.96.54.2'),
     await start(labs[1], 'replicated', '10.96.54.2'),
@@ -57,7 +57,10 @@ export async function pgbenchRows(labs: Pair<VolumeLab>, rounds: number): Promis
   return rows;
 }
 
-/** Each volume chooses its path for itself. If the two differ, so do their figures. */
+/**
+ * The row that shows each volume's I/O path: its device, and whether it writes through or flushes.
+ * Each volume chooses its path itself, and different paths give different figures.
+ */
 async function pathRow([own, released]: Pair<Workload>, user: string): Promise<Row> {
   return {
     what: `the path of the volume of ${user}`,
@@ -89,7 +92,9 @@ async function measureVolume(workload: Workload, name: string): Promise<DiskFigu
   });
 }
 
-/** Rejects if a volume has lost a copy during `measure`, which would flatter it. */
+/**
+ * Rejects if a volume has lost a copy during `measure`, because one copy would make it look faster.
+ */
 async function withTwoCopies<T>(
   workloads: readonly Workload[],
   measure: () => Promise<T>,

@@ -1,4 +1,7 @@
-/** `scripts/bench witness`: what a far witness costs two machines, and what it costs its own. */
+/**
+ * `scripts/bench witness`: how a distant witness affects a cluster of two machines, and what the
+ * witness costs on its own machine.
+ */
 
 import { setTimeout as sleep } from 'node:timers/promises';
 import { callControl } from '../../../src/control/client.ts';
@@ -17,10 +20,12 @@ import { longestGap, mend, rolesOf, type Scene, writeProbe } from '../failover/s
 
 const NAME = 'benchwitness';
 const WITNESS = 'witness';
-/** Each way. */
+/** The network delay to a distant witness, in each direction. */
 const FAR_MS = 100;
 const FURTHER_SITES = 2;
-/** By then a new cluster has made its last writes, and the witness has released its start's memory. */
+/**
+ * By then a new cluster has made its last writes, and the witness has released its startup memory.
+ */
 const SETTLE_MS = 45_000;
 const DAY_MS = 86_400_000;
 
@@ -65,7 +70,10 @@ async function measureIdle({ cluster, quick }: Scene): Promise<Row[]> {
   ];
 }
 
-/** The process joins the same cluster again: each site has its own key, links and log. */
+/**
+ * Measures the memory of each additional site. The witness joins the same cluster again, which
+ * counts as a new site with its own key, links and log.
+ */
 async function measureSites({ cluster, quick }: Scene): Promise<Row> {
   const { plan } = await loadLab(NAME);
   const post = <T>(host: string, path: string, body: object) =>
@@ -83,7 +91,10 @@ async function measureSites({ cluster, quick }: Scene): Promise<Row> {
   return atMost('resident memory, each further site', eachMib, 10, 'MiB');
 }
 
-/** In turns, so that a change of the machine's load hits both alike. */
+/**
+ * Alternates between a near and a distant witness, so that changes in the machine's load affect
+ * both equally.
+ */
 async function measureLatency({ cluster, client, quick }: Scene): Promise<Row> {
   const write = writeProbe(client, (await rolesOf(cluster)).leader);
   const [near, far]: [number[], number[]] = [[], []];
@@ -94,7 +105,7 @@ async function measureLatency({ cluster, client, quick }: Scene): Promise<Row> {
       const timeMs = await timeOf(async () => {
         if (!(await write())) throw new Error('a write failed while both machines were alive');
       });
-      // The first warm the code up.
+      // The first 100 writes only warm up the code.
       if (count >= 100) (isFar ? far : near).push(timeMs);
     }
   }
