@@ -26,7 +26,7 @@ function askedOrExit(): Asked {
   }
 }
 
-/** A part that fails, as for want of its peer program, does not stop the others. */
+/** Runs one part. A failure, such as a missing peer program, does not stop the other parts. */
 async function run({ command, heading, measure }: Part, { options, save }: Asked): Promise<void> {
   try {
     const { text, flags = [], failures = [] } = reportOf(await measure(options));

@@ -18,7 +18,7 @@ const SOURCES = [
   'scripts/lib/package/console.ts',
   'package-lock.json',
 ];
-/** Builds of earlier sources that stay, for nodes that still serve them. */
+/** How many builds are kept. Running nodes may still serve a build of earlier sources. */
 const BUILDS_KEPT = 20;
 
 async function hashOfSources(): Promise<string> {
@@ -56,7 +56,7 @@ if (!existsSync(folder)) {
   await writeFiles(stage, files);
   await rename(stage, folder).catch(async (error) => {
     await rm(stage, { recursive: true });
-    // Another node of this checkout may have been faster.
+    // Another node that runs from this checkout may have finished the same build first.
     if (!existsSync(folder)) throw error;
   });
   await removeOldBuilds();

@@ -1,4 +1,7 @@
-/** `scripts/chaos site`: the life of the reference site from a seed, under its observer. */
+/**
+ * `scripts/chaos site`: plays a seeded random sequence of events on the reference site, while the
+ * site's observer checks it.
+ */
 
 import { Command, InvalidArgumentError, Option } from 'commander';
 import { wholeNumber } from '../src/cli/arguments.ts';
@@ -97,9 +100,10 @@ const flags = new Command('scripts/chaos site')
   .opts<Flags>();
 
 const { name, minutes, seed = Math.floor(Math.random() * SEEDS) } = flags;
-/** The flag with which the site is founded by the last release. */
+/** The command-line flag, if any, that makes the site start on the last release. */
 const releaseFlag = flags.mixed ? `--mixed ${flags.mixed.join(',')}` : flags.upgrade && '--upgrade';
-// The checks of the other events expect reactions that the last release does not have.
+// With `--mixed`, draw only faults by default. The checks of the other events expect behavior that
+// the last release does not have.
 const only = flags.only ?? (flags.mixed && parseKinds('fault'));
 const origin = flags.steps ? 'the given steps' : `seed ${seed}`;
 const say = (line: string) => console.log(`${new Date().toISOString().slice(11, 19)} ${line}`);
@@ -138,7 +142,7 @@ async function run(): Promise<void> {
     await playAll();
     console.log(`PASSED with ${origin}: ${played.join(',')}`);
   } catch (error) {
-    // An interruption takes the lab away from under its step.
+    // After an interruption the lab is being removed, so the running step is expected to fail.
     if (ending) return;
     process.exitCode = scene ? 1 : USAGE_EXIT_CODE;
     const where = played.length > 0 ? `in step ${played.length}` : 'before the first step';
@@ -179,7 +183,10 @@ async function playAll(): Promise<void> {
   say(`versions at the end: ${(await Promise.all(NODES.map(versionOf))).join(', ')}`);
 }
 
-/** A lab that `scripts/up --site` has started lacks the shim. */
+/**
+ * Returns the kinds of events that this lab supports. A lab started by `scripts/up --site` lacks
+ * the shim that injects disk and clock faults.
+ */
 async function possibleKinds(): Promise<EventKind[]> {
   if ((await readState(name))?.faults) return KINDS;
   say('this lab has no faults of disks and clocks, so those are not drawn');

@@ -1,6 +1,6 @@
 /**
- * The one gate: types, lint and format, layering, unit, golden and property tests, a short simulation.
- * `npm run check`
+ * Runs the gate, the checks that every change must pass: types, lint and format, layering, the
+ * unit, golden and property tests, and a short simulation. `npm run check`
  */
 
 import { dirname } from 'node:path';

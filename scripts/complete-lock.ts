@@ -1,7 +1,8 @@
 /**
- * Completes package-lock.json after `npm install`: registries that mirror only some platforms make npm leave the
- * optional packages of all others out, and `npm ci` then refuses the whole file. Each gets an entry with its
- * version and platform, which is all npm needs to know in order to skip it. Run: node scripts/complete-lock.ts
+ * Completes package-lock.json after `npm install`. If a registry mirrors only some platforms, npm
+ * leaves the optional packages of the other platforms out of the file, and `npm ci` then refuses
+ * it. This script adds an entry for each missing package with its version and platform, which is
+ * all that npm needs in order to skip the package. Run: node scripts/complete-lock.ts
  */
 
 import { readFile, writeFile } from 'node:fs/promises';

@@ -56,7 +56,9 @@ async function labelZones(
   }
 }
 
-/** Runs the chosen specs in a new lab. The logs of the suite and of the nodes stay. */
+/**
+ * Runs the chosen specs in a new lab. The logs of the suite and of the nodes are kept afterwards.
+ */
 async function runInLab(request: RunRequest, signal: AbortSignal): Promise<SuiteReport> {
   const { programs, lab } = request;
   if (await readState(lab)) {

@@ -21,7 +21,7 @@ const CALLS = {
   snapshots: ['Prepare', 'View', 'Commit', 'Stat', 'Usage'],
   tasks: ['Exec', 'Start', 'Wait', 'ResizePty', 'CloseIO', 'Kill', 'DeleteProcess'],
 };
-/** The fields to leave out. Their types are from further files. */
+/** The fields to leave out, because their types are defined in other .proto files. */
 const UNUSED_FIELDS = ['payloads', 'platforms', 'init_err', 'deprecations'];
 const WELL_KNOWN = [
   wkt.file_google_protobuf_any,

@@ -10,7 +10,7 @@ import * as wkt from '@bufbuild/protobuf/wkt';
 import { descriptorsIn, keepOnly, writeModule } from './lib/grpc-modules.ts';
 
 const STAGING = 'staging/src/k8s.io/kubelet/pkg/apis';
-/** Output name: the descriptor's file name and package. */
+/** For each module to generate, the file name and package of its descriptor. */
 const SOURCES = {
   registration: [`${STAGING}/pluginregistration/v1/api.proto`, 'pluginregistration'],
   cri: ['staging/src/k8s.io/cri-api/pkg/apis/runtime/v1/api.proto', 'runtime.v1'],
@@ -19,7 +19,10 @@ const SOURCES = {
   dra: ['api.proto', 'k8s.io.kubelet.pkg.apis.dra.v1'],
   'dra-v1beta1': ['api.proto', 'k8s.io.kubelet.pkg.apis.dra.v1beta1'],
 } as const;
-/** Every node with containerd keeps CRI's descriptor in memory, so it has only the calls in use. */
+/**
+ * The CRI calls that Skein uses. All others are left out, because every node with containerd keeps
+ * CRI's descriptor in memory.
+ */
 const CRI_CALLS = [
   'Version',
   'RunPodSandbox',

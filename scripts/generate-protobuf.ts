@@ -41,15 +41,19 @@ const SCALAR = /^(string|bytes|bool|int32|int64|double)$/;
 
 type Later = {
   readonly scope: string;
-  /** Another group version whose messages it has too: all, or those that `only` matches. */
+  /**
+   * Another group version whose messages are copied into `scope`: all of them, or those that match
+   * `only`.
+   */
   readonly as?: string;
   readonly only?: RegExp;
   readonly fields?: Readonly<Record<string, Fields>>;
 };
 
 /**
- * Messages and fields that group versions got after the definitions at hand: those of the served release, and those of old
- * versions whose last definitions are older than their last fields.
+ * Messages and fields that are missing from the dump because Kubernetes added them later. Some are
+ * from the release that Skein serves. Others belong to old API versions that gained fields after
+ * their last available definitions.
  */
 const LATER: readonly Later[] = [
   {

@@ -51,7 +51,7 @@ for (const [name, text] of stale) {
 }
 if (values.check === true && stale.length > 0) process.exitCode = 1;
 
-/** The generated files' texts by name. */
+/** Returns the text of each generated file, by file name. */
 async function render(facts: FactsTable): Promise<Record<string, string>> {
   const { schema, descriptions } = await buildSchema(new ModelReader(facts), facts, ROOTS);
   const types = formatted(renderTypes(schema, KIND_MAP));

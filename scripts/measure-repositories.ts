@@ -1,6 +1,6 @@
 /**
- * Measures how many folders of git repositories a GitRepository accepts as they stand.
- * docs/reference/repositories.md has the method. It needs root, and uses no network.
+ * Measures how many folders of the given git repositories a GitRepository accepts unchanged.
+ * docs/reference/repositories.md describes the method. Needs root, and uses no network.
  *
  *     node scripts/measure-repositories.ts [--folder PATH]... REPOSITORY...
  */

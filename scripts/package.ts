@@ -10,7 +10,9 @@ import { buildKind, KINDS, type Kind } from './lib/package/build-package.ts';
 
 type Options = { readonly out: string; readonly signKey?: string; readonly signOnly?: string[] };
 
-/** An rpm also needs rpmbuild, and Debian's mirror. */
+/**
+ * The rpms are not built by default, because they also need rpmbuild and access to Debian's mirror.
+ */
 const DEFAULT_KINDS = ['npm', 'amd64', 'arm64'];
 const root = join(import.meta.dirname, '..');
 

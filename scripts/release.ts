@@ -19,7 +19,7 @@ type Options = Readonly<Record<'baseUrl' | 'out' | 'signKey' | 'gpgKey', string>
   readonly indexOnly?: true;
 };
 
-/** By program, its Debian package. */
+/** The required programs, each with the Debian package that provides it. */
 const TOOLS = {
   'apt-ftparchive': 'apt-utils',
   createrepo_c: 'createrepo-c',

@@ -1,6 +1,7 @@
 /**
- * `scripts/sim`: the simulation of consensus and store; with `agents` first, of the cluster on top of them; with `volumes`,
- * of a replicated volume; with `mutations`, the proof that they detect planted faults.
+ * `scripts/sim` simulates consensus and the store. The first argument can select something else:
+ * `agents` simulates the cluster on top of them, `volumes` simulates a replicated volume, and
+ * `mutations` checks that the simulations detect deliberately planted bugs.
  */
 
 const [first, ...rest] = process.argv.slice(2);

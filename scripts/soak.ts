@@ -10,7 +10,7 @@ const HELP = `scripts/soak [--pods N] [--minutes M] [--seed S]
   --minutes  no new ones after this many minutes (default: no limit)
   --seed     repeats the pods of a run (default: drawn)`;
 
-/** The number given for an option; ends the program if it is none. */
+/** Parses an option's value. Exits the program if the value is not a positive number. */
 function numberOf(option: string, text: string | undefined): number | undefined {
   if (text === undefined) return undefined;
   const value = Number(text);

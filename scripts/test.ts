@@ -27,7 +27,7 @@ import { readImporters, touchedBy } from './lib/test-runner/touched.ts';
 const USAGE_EXIT_CODE = 2;
 
 const root = dirname(import.meta.dirname);
-/** What a lab needs and this process lacks, as scripts/test has found. */
+/** The privilege that a lab needs and this process lacks, if any. scripts/test detects it. */
 const missingRight = process.env['TEST_MISSING_LAB_RIGHT'] || undefined;
 const files = await findTests(root);
 const request = await orExit(() => parseRequest(process.argv.slice(2), files));
@@ -42,7 +42,8 @@ const run = new TestRun(root, {
     results.keep(file, { ...result, sources, endedAtMs: Date.now() });
     if (result.failed === 0) budget.observe(file, result.seconds);
   },
-  // The plain run saves the time of a build: its lab runs the checkout, as that of scripts/up does.
+  // A run without options skips the build to save time. Its lab runs the checkout's sources, like
+  // the lab of scripts/up.
   envOf: (file) =>
     tierOf(file) === 'e2e' && request.kind !== 'plain'
       ? { TEST_SKEIN_PROGRAM: `${root}/dist/scripts/skein` }
@@ -155,7 +156,7 @@ async function runWithinBudget(since: string | undefined): Promise<void> {
   reportLeftOut(touched);
 }
 
-/** False if the build fails. Then no lab may run: `dist/` holds the product of other sources. */
+/** Returns false if the build fails. No lab may run then, because `dist/` is out of date. */
 function build(): Promise<boolean> {
   return run.check('build', () => bundle(root, `${root}/dist`).then(() => true));
 }

@@ -1,6 +1,6 @@
 /**
- * Ends with a lab that runs a demo application, three replicas of a small web server behind a node
- * port, or with the reference site. Says what to try next.
+ * Starts a lab that runs either a demo application (three replicas of a small web server behind a
+ * node port) or the reference site. Then prints commands to try next.
  */
 
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
@@ -79,7 +79,10 @@ async function loadImages(name: string): Promise<void> {
   }
 }
 
-/** The line that prepares the user's shell. sudo hides whether that shell has a proxy. */
+/**
+ * Returns the `export` line for the user's shell. It sets NO_PROXY if a proxy is configured, and
+ * always under sudo, which hides whether the user's shell has a proxy.
+ */
 async function shellSetup(name: string, kubeconfig: string): Promise<string> {
   const line = `export KUBECONFIG=${shellQuote(kubeconfig)}`;
   if (PROXY_VARIABLES.length === 0 && !sudoUser()) return line;
@@ -130,7 +133,7 @@ The cluster is up. Try:
 }
 
 async function upSite({ name }: UpFlags): Promise<void> {
-  // It needs packages that only --site installs.
+  // Imported only here, because the module needs packages that only --site installs.
   const { Site } = await import('../test/reference-site/site.ts');
   const site = await Site.up(name, say);
   say(`\n${await site.kubectl('get', 'nodes,pods,pvc,ingress', '-n', 'shop')}`);

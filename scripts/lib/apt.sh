@@ -42,7 +42,8 @@ explain_refusal() {
   fail "apt cannot install $*: $said"
 }
 
-# without_services <command>...: runs the command such that the `services` neither start now nor at the next boot.
+# without_services <command>...: runs the command, and keeps the services in the array `services`
+# from starting, now and at the next boot.
 without_services() (
   if [[ ${#services[@]} -gt 0 && -d /run/systemd/system ]]; then
     units=("${services[@]/%/.service}" "${services[@]/%/.socket}")
@@ -59,10 +60,10 @@ without_services() (
 # apt_install <package of Debian 13>...: installs all of the packages, or exits before it has installed any.
 apt_install() {
   local -x DEBIAN_FRONTEND=noninteractive LC_ALL=C NEEDRESTART_SUSPEND=1
-  # A new machine often runs its unattended upgrades just now.
+  # A new machine is often still running its unattended upgrades, so wait for dpkg's lock.
   local install=(apt-get install --yes --no-install-recommends -o DPkg::Lock::Timeout=300)
   local package packages plan removed entry services=()
-  # One broken source of a third party fails the update, although the distribution's lists have arrived.
+  # One broken third-party source fails the update even if the distribution's lists were fetched.
   apt-get update -qq || say 'apt-get update has failed; going on with the lists that apt has'
   mapfile -t packages < <(for package; do local_name "$package"; done | sort -u)
   plan=$("${install[@]}" --simulate "${packages[@]}" 2>&1) || explain_refusal "$plan" "${packages[@]}"
@@ -70,7 +71,8 @@ apt_install() {
   removed=$(awk '$1 == "Remv" && $2 != "busybox" {printf " %s", $2}' <<<"$plan")
   [[ -z $removed ]] || fail "apt would remove$removed. If you agree, run: apt-get install ${packages[*]}"
   for entry in "${package_services[@]}"; do
-    # The line of an upgrade has the old version in brackets before the parenthesis.
+    # Match only new installations. In the line for an upgrade, the old version in brackets comes
+    # between the name and the parenthesis.
     if [[ $plan == *"Inst ${entry%:*} ("* ]]; then services+=("${entry#*:}"); fi
   done
   say "installing with apt: ${packages[*]}"

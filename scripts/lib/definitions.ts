@@ -5,7 +5,7 @@ import { FEATURES } from '../../src/features/index.ts';
 import type { KindLoaders } from '../../src/resources/declared/kind.ts';
 import type { CustomResourceDefinition } from '../../src/resources/generated/kinds.ts';
 
-/** By kind. */
+/** Returns the CustomResourceDefinitions, keyed by kind. */
 export async function definitionsOf(
   kinds: KindLoaders,
 ): Promise<Record<string, CustomResourceDefinition>> {
@@ -15,5 +15,5 @@ export async function definitionsOf(
   return Object.fromEntries(all.map((definition) => [definition.spec.names.kind, definition]));
 }
 
-/** Those of the features' kinds in `skein.io`. */
+/** The definitions of the kinds that Skein's features add to the group `skein.io`. */
 export const DEFINITIONS = await definitionsOf(kindsOf(FEATURES));

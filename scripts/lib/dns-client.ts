@@ -18,7 +18,7 @@ export type DnsReply = {
   readonly rcode: string;
   /** Sorted, as `A 10.0.0.1` or `SRV 80 web.example`. */
   readonly answers: readonly string[];
-  /** Of the answers. */
+  /** The TTL of each answer, in the order of the reply. */
   readonly ttls: readonly number[];
   readonly hasSoa: boolean;
   readonly isTruncated: boolean;

@@ -1,7 +1,7 @@
 /**
- * Keeps a user's proxy for downloads alone. A proxy cannot connect to a lab or to a test's own
- * namespaces, so a test file gets each proxy variable under another name. The helpers that download
- * from npm or Debian give the variables their usual names back. Pure.
+ * Makes the user's HTTP proxy apply to downloads only. A proxy cannot connect to a lab or to a
+ * test's own network namespaces, so a test file gets each proxy variable under another name. The
+ * helpers that download from npm or Debian restore the usual names. Pure.
  */
 
 import { isProxyVariable } from '../../src/lab/environment.ts';

@@ -37,7 +37,7 @@ export function descriptorsIn(program: string): FindDescriptor {
     if (!blob) throw new Error(`${program} has no descriptor of ${protoPackage}`);
     const start = blob.indexOf(head);
     const bytes = blob.subarray(start, blob.indexOf(END, start) + END.length);
-    // Custom options only steer Go's generators.
+    // Drop custom options, which matter only to Go's code generators.
     const found = fromBinary(schema, bytes, { readUnknownFields: false });
     found.extension = [];
     return found;
@@ -65,7 +65,10 @@ export function writeModule(descriptor: wkt.FileDescriptorProto, options: Module
   );
 }
 
-/** Removes all other calls, the fields with these names, and the messages that nothing then uses. */
+/**
+ * Trims the descriptor: removes every call that is not in `calls`, the fields named in
+ * `unusedFields`, and all messages that are then unused.
+ */
 export function keepOnly(
   descriptor: wkt.FileDescriptorProto,
   calls: readonly string[],

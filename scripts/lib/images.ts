@@ -1,6 +1,6 @@
 /**
- * Small images made from Debian's static busybox, because there is no registry: the images that the demo
- * and the end-to-end tests run, under the names that the manifests of 2015 to 2017 use.
+ * Builds small images from Debian's static busybox, because a lab has no registry. The demo and the
+ * end-to-end tests run them. They have the names that the manifests of 2015 to 2017 use.
  */
 
 import { readFile } from 'node:fs/promises';
@@ -9,9 +9,10 @@ import { buildImageArchive, type ImageSpec } from '../../src/lab/image-archive.t
 const BUSYBOX_PATHS = ['/bin/busybox', '/usr/bin/busybox'];
 
 /**
- * An HTTP server that identifies itself. On SIGTERM it goes on serving for a moment, as a well-behaved server
- * does: the removal of its endpoint takes time to reach every node. Port and greeting are its arguments, so
- * that all its images share one layer: Docker starts a process for each layer that it loads.
+ * An HTTP server that answers with a greeting and its host name. Like a well-behaved server, it
+ * keeps serving for a moment after SIGTERM, because the removal of its endpoint takes time to reach
+ * every node. The port and the greeting are arguments, so that all web images share one layer:
+ * Docker starts a process for each layer that it loads.
  */
 const WEB_SERVER = `#!/bin/sh
 mkdir -p /tmp/www
@@ -82,7 +83,7 @@ const APPLETS = [
 ];
 
 export type ImageOptions = {
-  /** The program it runs, installed as /bin/serve. Default: a shell. */
+  /** The script that the image runs, installed as /bin/serve. Default: a shell. */
   readonly script?: string;
   /** The image's Entrypoint. Default: none. */
   readonly entrypoint?: readonly string[];

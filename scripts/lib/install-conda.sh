@@ -14,7 +14,7 @@ case ${2:-} in
   *) echo "usage: $0 <folder> argo-cd|coredns|kube-proxy|opentofu|python|traefik|vault" >&2; exit 2 ;;
 esac
 
-# Test files run side by side.
+# Test files run in parallel, so take a lock.
 mkdir -p -- "$(dirname -- "$folder")"
 exec 9>"$folder.lock"
 flock 9

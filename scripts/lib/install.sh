@@ -12,7 +12,8 @@ need() {
   [[ " ${missing[*]} " == *" $2 "* ]] || missing+=("$2")
 }
 
-# install_packages [compiler] [browser] [site] [test] [machine] [bench]: what every script needs, and the named groups. Faults of disk and clock need the compiler.
+# install_packages [compiler] [browser] [site] [test] [machine] [bench]: installs the packages that
+# every script needs, plus the named groups. Injecting disk and clock faults needs `compiler`.
 install_packages() {
   export PATH="$PATH:/usr/sbin:/sbin:/snap/bin"
   need dockerd docker.io

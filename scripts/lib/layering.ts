@@ -1,16 +1,19 @@
 /**
- * The import rules of raft/, src/ and agents/ (docs/dev/code-layout.md, "Imports"). The gate fails on:
+ * The import rules of raft/, src/ and agents/ (docs/dev/code-layout.md, "Imports"). The gate
+ * (`npm run check`) fails on:
  *
- * - an import between layers that MAY_IMPORT does not list, and an entry there that nothing uses;
+ * - an import between layers that MAY_IMPORT does not list, or an unused entry in MAY_IMPORT;
  * - an import of a controller or node agent by another one, or by their common code;
  * - an import between agents/cluster/ and agents/node/, or of either by agents/common/;
- * - an import of a feature by the core, but for the list, which only the entry point imports;
- * - an import of a feature by another, unless that one `needs` it and imports its index.ts;
+ * - an import of a feature by the core, except that the entry point imports the list of features;
+ * - an import of one feature by another, unless the importer lists it in `needs` and imports its
+ *   index.ts;
  * - an import of a container runtime's adapter, or of dockerode, from outside the runtimes' folder,
  *   and of one adapter by the other;
  * - any package in raft/, and libp2p outside src/mesh/;
  * - a connection that is opened outside src/lib/outbound/, unless ways-out.ts lists the file;
- * - in code that runs in a browser: Node's modules, and more than types of other code;
+ * - in code that runs in a browser: an import of Node's modules, or of anything but types from
+ *   other code;
  * - a cycle among the files and subfolders of any folder, `import type` and `import()` included.
  */
 
@@ -255,7 +258,7 @@ const ENTRY_POINT = 'src/cli/main.ts';
 const RUNTIMES = 'agents/node/pods/runtime/';
 const ADAPTER = new RegExp(`^${RUNTIMES}(docker|containerd)/`);
 
-/** Outside the product: they may import everything, and no layer imports them. */
+/** Folders outside the product. They may import everything, and no layer imports them. */
 const TOP = ['scripts/', 'test/'];
 
 const IN_BROWSER = /^src\/(console|features\/[\w-]+\/(console|plots))\//;
@@ -368,7 +371,10 @@ export function ownApiCallIn(file: string, text: string): string | undefined {
   return OWN_API_CALL.exec(text)?.[0];
 }
 
-/** Checks that `file` opens connections itself exactly if it is listed as doing so. */
+/**
+ * Reports a file that opens its own connections but is not listed in ways-out.ts, or that is listed
+ * there but opens none.
+ */
 export function wayOutIn(file: string, text: string): Violation | undefined {
   if (file.startsWith(OUTBOUND) || IN_BROWSER.test(file)) return undefined;
   const code = ownConnectionIn(text);
@@ -382,14 +388,16 @@ export function wayOutIn(file: string, text: string): Violation | undefined {
 type Import = { readonly file: string; readonly target: string };
 
 /**
- * The two siblings, files or whole folders, that an import connects. Every cycle of files is a cycle
- * of siblings in the deepest folder that holds them all.
+ * Returns the two siblings (files or whole folders with the same parent) that an import connects.
+ * Checking these edges is enough, because every cycle of files is also a cycle of siblings in the
+ * deepest folder that contains them all.
  */
 function edgeOf({ file, target }: Import): readonly [string, string] | undefined {
   const from = file.split('/');
   const to = target.split('/');
   const fork = from.findIndex((part, index) => part !== to[index]);
-  // src/ and agents/ are no layers: MAY_IMPORT orders their folders.
+  // Ignore imports between top-level folders. src/ and agents/ are not layers themselves, and
+  // MAY_IMPORT orders the folders in them.
   if (fork < 1) return undefined;
   return [from.slice(0, fork + 1).join('/'), to.slice(0, fork + 1).join('/')];
 }
@@ -465,7 +473,8 @@ export async function findViolations(root: string): Promise<Violation[]> {
         }
         const target = relative(root, resolve(root, dirname(file), specifier));
         const isAcross = featureOf(target) !== featureOf(file);
-        // The entry point stands above the features, although it lies in a folder below them.
+        // Leave the entry point's import of the feature list out of the cycle check. The entry
+        // point is logically above the features, although they may import its folder, src/cli/.
         if (target !== FEATURE_LIST) imports.push({ file, target });
         const needs = isAcross && featureOf(target) ? await needsOf(root, file) : [];
         const why = whyForbidden(file, target, needs) ?? whyOnlyTypes(file, target, statement);

@@ -5,8 +5,9 @@ has_current_modules() {
   [[ -x $root/node_modules/.bin/node && ! $root/package-lock.json -nt $root/node_modules/.package-lock.json ]]
 }
 
-# Exits with the remedy if `npm ci` has to run and the machine's Node.js cannot run it. Changes nothing.
-# Installed modules include the pinned Node.js, so the machine's own no longer matters then.
+# Exits with advice if `npm ci` is needed and the machine's Node.js cannot run it. Changes nothing.
+# Once the modules are installed, they include the pinned Node.js, so the machine's own is not
+# checked.
 require_node() {
   if has_current_modules; then return; fi
   local version problem pattern='^v([0-9]+)\.'
@@ -24,7 +25,8 @@ require_node() {
 
 is_root_in_users_checkout() { [[ $EUID == 0 && ! -O $root ]]; }
 
-# Gives what root has generated in a user's checkout to that user, whose next `npm ci` or `npm test` must replace it.
+# If root has generated files in a user's checkout, makes that user their owner. Otherwise the
+# user's next `npm ci` or `npm test` could not replace them.
 return_generated_files() {
   is_root_in_users_checkout || return 0
   local owner folder
@@ -37,7 +39,8 @@ return_generated_files() {
 
 run_npm_ci() {
   say 'npm ci'
-  # With `sudo -E`, and on macOS, HOME stays the user's, and npm would leave files of root in that user's cache.
+  # With `sudo -E`, and on macOS, HOME is still the user's, so npm would leave root-owned files in
+  # that user's cache.
   if [[ $EUID == 0 && ! -O ${HOME:-/} ]]; then export npm_config_cache=~root/.npm; fi
   (cd "$root" && SKEIN_SKIP_BUILD=1 npm ci --no-audit --no-fund --loglevel=error 9<&-)
   touch "$root/node_modules/.package-lock.json"
@@ -51,7 +54,8 @@ install_modules() {
     # Two runs of `npm ci` in one checkout break each other. macOS has no flock, so nothing prevents that there.
     if command -v flock >/dev/null; then flock 9; fi
     has_current_modules || NODE_COMPILE_CACHE= run_npm_ci
-    # Node has a folder in the cache for each user. warm.ts loads the code of a node, which needs Linux.
+    # Warm the compile cache if it has no folder for this user yet. warm.ts loads the code of a
+    # Skein node, which needs Linux.
     if [[ $(uname -s) == Linux ]] && ! ls -d "$NODE_COMPILE_CACHE"/*-"$EUID" >/dev/null 2>&1; then
       "$root/node_modules/.bin/node" "$root/scripts/lib/warm.ts"
     fi
@@ -63,13 +67,14 @@ run_node() {
   local node="$root/node_modules/.bin/node" child code=0
   export PATH="$root/node_modules/.bin:$PATH"
   is_root_in_users_checkout || exec "$node" "$@"
-  # This shell stays to return the files afterwards. It can pass signals on only while Node runs in the background.
+  # Do not `exec`, because this shell must fix the owner of generated files afterwards. Node runs in
+  # the background, because only then can the shell forward signals to it.
   "$node" "$@" <&0 &
   child=$!
   trap 'kill -TERM $child' TERM HUP
   # The terminal sends Ctrl-C to Node too.
   trap '' INT
-  # A signal ends `wait` before Node has ended.
+  # A trapped signal makes `wait` return before Node has exited, so wait in a loop.
   while kill -0 $child 2>/dev/null; do wait $child || true; done
   wait $child || code=$?
   return_generated_files

@@ -1,7 +1,8 @@
 /**
- * CustomResourceDefinitions as large and as varied as those of well-known projects: most of some ten kilobytes, a few of hundreds; several
- * versions, nested schemas of up to thousands of nodes, rules, printer columns, conversions, status and scale. The same seed gives the same
- * definitions. By hand:
+ * Generates CustomResourceDefinitions as large and as varied as those of well-known projects. Most
+ * have tens of kilobytes, and a few have hundreds. They have several versions, nested schemas of up
+ * to thousands of nodes, validation rules, printer columns, conversions, and the status and scale
+ * subresources. The same seed gives the same definitions. To run it by hand:
  *
  *     node scripts/lib/sample-definitions.ts --count 300 | kubectl create -f -
  */
@@ -18,12 +19,18 @@ export type SampleOptions = {
   readonly count: number;
   /** Default 1. */
   readonly seed?: number;
-  /** Size of the smallest and the largest as JSON text, met within a tenth. Default 2 kB and 700 kB. */
+  /**
+   * The sizes of the smallest and the largest definition as JSON text, accurate to 10%. Default 2
+   * kB and 700 kB.
+   */
   readonly bytesMin?: number;
   readonly bytesMax?: number;
 };
 
-/** How much smaller than evenly spread (by orders of magnitude) the sizes are: 300 have 30 MB together. */
+/**
+ * Skews the sizes toward the small end; with 1 they would be spread evenly on a logarithmic scale.
+ * With this value, 300 definitions total 30 MB.
+ */
 const SKEW = 1.4;
 const DEFINITIONS_PER_GROUP = 7;
 const DEPTH_MAX = 9;
@@ -35,7 +42,9 @@ const WORDS =
     ' ',
   );
 
-/** The definitions in an order in which sizes are mixed. Every one is valid, and no two ask for the same name. */
+/**
+ * Returns the definitions, with their sizes in random order. All are valid, and no names conflict.
+ */
 export function sampleDefinitions(options: SampleOptions): CustomResourceDefinition[] {
   const { count, seed = 1, bytesMin = 2_000, bytesMax = 700_000 } = options;
   const random = seededRandom(seed);
@@ -59,7 +68,7 @@ export function sampleObject(definition: CustomResourceDefinition, name: string)
 class Writer {
   readonly #random: Random;
   readonly #index: number;
-  /** Text of the schemas so far. */
+  /** The approximate size in bytes of the schemas generated so far. */
   #written = 0;
 
   constructor(random: Random, index: number) {
@@ -166,7 +175,10 @@ class Writer {
     };
   }
 
-  /** An object of about `bytes` of text. `inList`: its values cannot be followed through an update. */
+  /**
+   * Returns an object schema of about `bytes` of JSON. `inList` is true below a list or map, where
+   * a validation rule may be unable to compare a value with its old value.
+   */
   #object(bytes: number, depth: number, inList: boolean): JSONSchemaProps {
     const random = this.#random;
     const properties: Record<string, JSONSchemaProps> = {};
@@ -319,7 +331,8 @@ if (import.meta.main) {
     options: { count: { type: 'string' }, seed: { type: 'string' } },
   });
   const options = { count: Number(values.count ?? 300), seed: Number(values.seed ?? 1) };
-  // One document after the other: a List of them all would be one object of tens of megabytes to kubectl.
+  // Write separate documents. kubectl would have to handle a List as one object of tens of
+  // megabytes.
   for (const definition of sampleDefinitions(options)) {
     process.stdout.write(`${JSON.stringify(definition)}\n`);
   }

@@ -2,7 +2,8 @@
 
 # Packages of conda-forge with programs that tests run and Debian lacks. See test/support/stock-program.ts.
 stock_packages=(kubernetes-server=1.34.3 kubernetes-helm=4.2.0 rclone=1.73.3 restic=0.18.1 go-sops=3.13.1 age=1.3.1)
-# It has the same file name as Helm 4, so it gets a prefix of its own, and the link helm3.
+# Helm 3's program has the same file name as Helm 4's, so it is installed under its own prefix and
+# linked as helm3.
 stock_helm3=kubernetes-helm=3.19.0
 
 # Runs after install_modules, since `npm ci` empties node_modules. A failure here fails only the tests that run these programs.
@@ -45,7 +46,8 @@ install_newest_containerd() {
   "$root/scripts/lib/unpack-debian.sh" /var/cache/skein-test/debian-testing docker || say "Debian testing's containerd is not available"
 }
 
-# Tests use commands of kubectl 1.32, and Debian 12 has 1.20: then Debian 13's goes first on the PATH.
+# Tests use commands of kubectl 1.32, but Debian 12 has 1.20. If the installed kubectl is too old,
+# this puts Debian 13's first on the PATH.
 use_recent_kubectl() {
   local folder=/var/cache/skein-test/kubectl
   [[ $(kubectl version --client 2>/dev/null) =~ v1\.([0-9]+)\. ]] && ((BASH_REMATCH[1] >= 32)) && return

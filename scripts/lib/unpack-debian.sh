@@ -19,13 +19,13 @@ case ${2:-} in
   kubectl) suite=trixie packages=(kubectl) programs=(kubectl) checks=('kubectl version --client') ;;
   newest-kubectl) suite=testing packages=(kubectl) programs=(kubectl) checks=('kubectl version --client') ;;
   oldest-kubectl) suite=bookworm packages=(kubernetes-client) programs=(kubectl) checks=('kubectl version --client') ;;
-  # For images, so no program has to run on this machine.
+  # These packages are used only to build images, so none of their programs has to run here.
   patroni) suite=trixie packages=(patroni postgresql) programs=() checks=() ;;
   syslog-ng) suite=trixie packages=(syslog-ng-core) programs=() checks=() ;;
   *) echo "usage: $0 <folder> docker|containerd|etcd|kubectl|newest-kubectl|oldest-kubectl|patroni|syslog-ng" >&2; exit 2 ;;
 esac
 
-# Test files run side by side.
+# Test files run in parallel, so take a lock.
 mkdir -p -- "$folder"
 exec 9<"$folder"
 flock 9

@@ -1,6 +1,6 @@
 /**
- * Finds exported functions, classes and constants that no file imports. An import by a test counts as a use; types may be exported to
- * be named.
+ * Finds exported functions, classes and constants that no file imports. An import by a test counts
+ * as a use. Exported types are not checked.
  */
 
 import { readFile } from 'node:fs/promises';
@@ -15,7 +15,7 @@ const GENERATED_OR_ENTRY = /\/generated\/|^src\/features\/[\w-]+\/console\/views
 
 export type UnusedExport = { readonly file: string; readonly name: string };
 
-/** Finds them in the files of the repository at `root`. */
+/** Returns the unused exports of the repository at `root`. */
 export async function findUnusedExports(root: string): Promise<readonly UnusedExport[]> {
   const exported: UnusedExport[] = [];
   const used = new Set<string>();

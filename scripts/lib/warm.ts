@@ -1,6 +1,6 @@
 /**
- * Loads everything a node consists of once, so that compiled code is in the cache: a node that starts with a warm
- * cache is ready sooner, and never loads the compiler that strips types, which costs 20 MiB.
+ * Loads all of a node's modules once, to fill Node's compile cache. A node that starts with a warm
+ * cache is ready sooner, and never loads the type-stripping compiler, which costs 20 MiB.
  */
 
 import { flushCompileCache } from 'node:module';
@@ -12,7 +12,7 @@ await import('../../src/cli/run-node.ts');
 await import('../../src/node/node.ts');
 await import('../../src/node/replica.ts');
 await import('../../src/node/worker/worker.ts');
-// The thread answers once it has saved its own code.
+// The consensus thread answers only after it has saved its own compiled code.
 await startConsensusThread({ log: silentLogger, logLevel: 'error' }).metrics();
 flushCompileCache();
 process.exit(0);

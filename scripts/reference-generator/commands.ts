@@ -28,7 +28,10 @@ export function commandsText(program: Command): string {
   return blocks(...index, ...sections);
 }
 
-/** Without what the page says elsewhere: the description, the subcommands and the settings. */
+/**
+ * Returns the command's help without the parts that the page shows elsewhere: the description, the
+ * subcommands and the settings.
+ */
 function helpOf(command: Command): string {
   const hasSettings = takesSettings(command);
   let text = '';

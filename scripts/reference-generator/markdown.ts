@@ -1,4 +1,4 @@
-/** Markdown from the texts of the code. Pure. */
+/** Helpers that turn texts from the code, such as help texts, into Markdown. Pure. */
 
 const COLUMNS = 120;
 
@@ -13,7 +13,8 @@ export function sentence(text: string): string {
     if (found.startsWith('`')) return found;
     return found.startsWith('--') ? code(found) : `\\${found}`;
   });
-  // "vxlan: always tunnel" begins with a value, whose case matters.
+  // Do not capitalize a text such as "vxlan: always tunnel", which begins with a case-sensitive
+  // value.
   const capital = marked.replace(/^[a-z](?=[a-z']*,? )/, (letter) => letter.toUpperCase());
   return capital.endsWith('.') ? capital : `${capital}.`;
 }

@@ -1,6 +1,7 @@
 /**
- * Finds the metrics that the product defines. Each is a constant of its module, alone or in a table,
- * and is not exported. So these modules are loaded once more, with an export of all their constants.
+ * Finds the metrics that the product defines. Each metric is a constant of its module, alone or in
+ * a table, and is not exported. So these modules are loaded a second time, with an added export of
+ * all their constants.
  */
 
 import { globSync, readFileSync } from 'node:fs';

@@ -1,6 +1,7 @@
 /**
- * Every metric that a node serves. Those of the registry come from their definitions; pages that are
- * rendered as text are rendered here for one sample pod and one sample backend.
+ * Lists every metric that a node serves. The metrics in the registry are read from their
+ * definitions. Other metrics exist only as rendered text, so those pages are rendered here for a
+ * sample pod and a sample backend, and then parsed.
  */
 
 import { metricsText as ingressText } from '../../agents/node/ingress/haproxy/statistics.ts';
@@ -73,7 +74,7 @@ export async function metricsText(): Promise<string> {
   );
 }
 
-/** Of two metrics with one name, the first is listed. */
+/** If two metrics have the same name, only the first is listed. */
 function section(heading: string, metrics: readonly Metric[]): string {
   const names = [...new Set(metrics.map(({ name }) => name))].sort();
   const items = names.map((name) => {

@@ -1,4 +1,6 @@
-/** The ports of a node. The words are written here; every number is the product's own. */
+/**
+ * The ports of a node. The descriptions are written here, and the numbers come from the product.
+ */
 
 import { INGRESS_PORTS } from '../../agents/common/routing/gateway/shared-ports.ts';
 import { PROXY_PORTS } from '../../agents/common/routing/ingress-services.ts';

@@ -26,7 +26,10 @@ export function settingsText(): string {
   return items.join('\n');
 }
 
-/** The range of a number, or the choices if the description lacks one, from the reader's error. */
+/**
+ * Describes a setting's valid values: the range of a number, or the choices if the description does
+ * not name them all. They are parsed from the error that `read` throws for an invalid value.
+ */
 function validValues({ read, describe }: Setting): string[] {
   const refusal = refusalOf(read, '2') ?? refusalOf(read, '?') ?? '';
   const [, range] = /^expected a whole number (.*)/.exec(refusal) ?? [];

@@ -1,4 +1,7 @@
-/** Describes a group version of which the client package has no models, as its difference from another version. */
+/**
+ * Describes a group version for which the client package has no models, by its differences from
+ * another version.
+ */
 import type { FieldSchema, SchemaTable, TypeSchema } from '../../src/resources/common/schema.ts';
 import type { Descriptions } from './schema.ts';
 
@@ -11,7 +14,10 @@ export type DerivedVersion = {
   readonly kinds: readonly string[];
   /** Fields that are optional in this version only: `DeploymentSpec.selector`. */
   readonly optional?: readonly string[];
-  /** Fields by type that differ: absent ones (null), others, and types of this version alone. */
+  /**
+   * The fields that differ, by type. null removes a field, and a schema adds or replaces it. A type
+   * may also be new in this version.
+   */
   readonly changes?: Readonly<Record<string, Readonly<Record<string, FieldSchema | null>>>>;
 };
 

@@ -1,6 +1,7 @@
 /**
- * The facts that the client's models lack, per API type: group-version-kinds, merge strategy and key, list type
- * and keys, atomic maps, and which strings are quantities. Extracted once from a dump of the published API; kept as a table.
+ * The facts about each API type that the client's models lack: group-version-kinds, merge strategy
+ * and key, list type and keys, atomic maps, and which strings are quantities. They are extracted
+ * once from a dump of the published API, and committed as a table.
  */
 
 /** Facts of one field; absent means default. */

@@ -1,6 +1,7 @@
 /**
- * fields.tsv: the verdict on every field of the served types. A line has a type, a verdict, and the
- * fields that it is for. The verdicts are a person's; the generator only adds and removes fields.
+ * Reads and writes fields.tsv, which records how Skein treats every field of the served types (its
+ * "verdict"). Each line has a type, a verdict, and the fields with that verdict. Developers decide
+ * the verdicts; the generator only adds and removes fields.
  */
 import { readFileSync } from 'node:fs';
 import type { SchemaTable } from '../../src/resources/common/schema.ts';
@@ -8,17 +9,17 @@ import { ROOTS } from './roots.ts';
 import { refsOf } from './schema.ts';
 
 const VERDICTS = [
-  /** Skein acts on it, or writes it, as Kubernetes does. */
+  /** Skein acts on the field, or writes it, as Kubernetes does. */
   'obeyed',
-  /** Kubernetes itself only stores it, for people or other programs, and so does Skein. */
+  /** Kubernetes itself only stores the field, for people or other programs, and so does Skein. */
   'stored',
-  /** A write that sets it gets a warning. */
+  /** A write that sets the field gets a warning. */
   'warned',
-  /** A write that sets it is refused. */
+  /** A write that sets the field is refused. */
   'refused',
   /** Part of a status that Kubernetes fills in and Skein does not. */
   'unreported',
-  /** New in the schema; the gate fails. */
+  /** New in the schema. The gate fails until someone chooses a verdict. */
   'undecided',
 ] as const;
 
@@ -29,14 +30,17 @@ export type FieldRow = {
   readonly type: string;
   readonly field: string;
   readonly verdict: Verdict;
-  /** A root type, and the fields that lead from it to this one. */
+  /** A root type, and the path of fields that leads from that type to this field. */
   readonly root: string;
   readonly path: readonly string[];
 };
 
 export const FIELD_TABLE = new URL('fields.tsv', import.meta.url);
 
-/** The fields of these have their own lines; those below any other verdict share it. */
+/**
+ * If a field has one of these verdicts, its nested fields get verdicts of their own. With any other
+ * verdict, the nested fields share their parent's.
+ */
 const DESCENDS: ReadonlySet<Verdict> = new Set(['obeyed', 'stored']);
 
 /** The fields of `schema` that can be reached from a served kind, with the table's verdicts. */

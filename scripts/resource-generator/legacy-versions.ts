@@ -1,4 +1,7 @@
-/** The older group versions that are served by conversion, each as its difference from today's. */
+/**
+ * The older group versions that are served by conversion, each described by its differences from
+ * the current version.
+ */
 import type { FieldSchema } from '../../src/resources/common/schema.ts';
 import type { DerivedVersion } from './derive-version.ts';
 
@@ -27,7 +30,10 @@ const BACKENDS: DerivedVersion['changes'] = {
   IngressSpec: { defaultBackend: null, backend: { type: 'object', ref: 'IngressBackend' } },
 };
 
-/** Each group of workloads had a Scale of its own, whose selector was a map, and a text beside it. */
+/**
+ * Each workload group had its own Scale type. Its selector was a map, with a string form in
+ * `targetSelector`.
+ */
 const SCALE = {
   from: 'io.k8s.api.autoscaling.v1.',
   kinds: ['Scale'],
@@ -50,7 +56,7 @@ const SCHEDULING = {
   from: 'io.k8s.api.scheduling.v1.',
   kinds: ['PriorityClass'],
 };
-/** Shares had another name. */
+/** In these versions, `nominalConcurrencyShares` is called `assuredConcurrencyShares`. */
 const SHARES: DerivedVersion['changes'] = {
   LimitedPriorityLevelConfiguration: {
     nominalConcurrencyShares: null,

@@ -1,6 +1,7 @@
 /**
- * What the served release has and the client package does not yet: kinds that became GA, each described as its difference
- * from the beta version, and single fields. Fields that are alpha in the served release are left out, so they are unknown.
+ * Adds what the served Kubernetes release has but the client package does not have yet: single
+ * fields, and kinds that became GA, each described by its differences from the beta version. Fields
+ * that are alpha in the served release are left out, so Skein treats them as unknown fields.
  */
 import type { FieldSchema, SchemaTable } from '../../src/resources/common/schema.ts';
 import type { DerivedVersion } from './derive-version.ts';
@@ -40,7 +41,10 @@ const ADDED: readonly AddedField[] = [
   ],
 ];
 
-/** The type from which the client package's model of a type is read: the beta one for a promoted kind. */
+/**
+ * Returns the type whose model to read from the client package: the beta type for a promoted kind,
+ * and otherwise `type` itself.
+ */
 export function modelOf(type: string): string {
   const name = type.slice(type.lastIndexOf('.') + 1);
   const promoted = PROMOTED.find(({ kinds }) => kinds.includes(name));

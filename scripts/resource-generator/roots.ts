@@ -1,4 +1,7 @@
-/** The API types of this release: the roots whose closure is generated, and the kinds of `KindMap`. */
+/**
+ * The API types of this release: the root types, which are generated with all types that they refer
+ * to, and the kinds of `KindMap`.
+ */
 
 const CORE = 'io.k8s.api.core.v1.';
 const META = 'io.k8s.apimachinery.pkg.apis.meta.v1.';

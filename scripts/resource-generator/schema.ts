@@ -34,7 +34,7 @@ export async function buildSchema(
       for (const ref of refsOf(made)) queue.push(ref);
     }
     const type: TypeSchema = { fields };
-    // Options types are registered in every group; naming those tells nothing.
+    // Options types are registered in every group, so their list of group-version-kinds is useless.
     if (typeFacts.gvk?.length === 1) type.gvk = typeFacts.gvk;
     if (typeFacts.map !== undefined) type.map = typeFacts.map;
     schema[name] = type;

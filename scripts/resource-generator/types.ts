@@ -10,10 +10,13 @@ const HAND_WRITTEN: Readonly<Record<string, string>> = {
   [`${META}ObjectMeta`]: 'ObjectMeta',
   [`${META}OwnerReference`]: 'OwnerReference',
 };
-/** Rendered without need: only ObjectMeta would refer to it. */
+/** Not rendered, because only the hand-written ObjectMeta would refer to this type. */
 const OMITTED = new Set([`${META}ManagedFieldsEntry`]);
 
-/** Optional in the model for Go's sake, yet always there once defaulted: callers need not ask. */
+/**
+ * Fields that the model marks as optional because of Go, but that are always present after
+ * defaulting. They are rendered as required, so callers need no check.
+ */
 const ALWAYS_PRESENT = new Set([
   'Pod.spec',
   'PodTemplateSpec.spec',
@@ -49,7 +52,9 @@ const ALWAYS_PRESENT = new Set([
   'ReplicationControllerSpec.template',
 ]);
 
-/** Fields of type int64 that validation holds to 32 bits, so that a `number` is exact. */
+/**
+ * Fields of type int64 that validation limits to 32 bits, so that a `number` holds them exactly.
+ */
 const BOUNDED = new Set(['runAsUser', 'runAsGroup', 'fsGroup', 'expirationSeconds']);
 
 /** The text of generated/kinds.ts: `kindMap` gives the stored kinds their types. */
@@ -137,8 +142,9 @@ function renderShape(shape: FieldSchema, names: Map<string, string>): string {
 }
 
 /**
- * Short names: where two groups share one, core keeps it and the other carries its group; where two versions do, the newer
- * keeps it and the older carries its version.
+ * Gives each type a short name. If two groups share a name, the core group keeps it and the other
+ * type is prefixed with its group. If two versions share a name, the newer keeps it and the older
+ * is prefixed with its version.
  */
 function typeNames(schema: SchemaTable): Map<string, string> {
   const names = new Map<string, string>();
@@ -157,7 +163,8 @@ function typeNames(schema: SchemaTable): Map<string, string> {
 }
 
 function rank(full: string): number {
-  // A container's reference to a claim leaves the short name to the kind.
+  // The core ResourceClaim is only a container's reference to a claim. Rank it last, so that the
+  // kind ResourceClaim gets the short name.
   if (full === 'io.k8s.api.core.v1.ResourceClaim') return 2;
   if (full.startsWith('io.k8s.api.core.')) return 0;
   return full.startsWith('io.k8s.api.autoscaling.v1.') ? 2 : 1;

@@ -20,7 +20,7 @@ export type GinkgoRun = {
   readonly signal: AbortSignal;
 };
 
-/** Only ends a hang: Ginkgo's default of one hour is shorter than a run on two cores. */
+/** Only meant to end a run that hangs. Ginkgo's default of one hour is too short on two cores. */
 const SUITE_DEADLINE = '8h';
 
 export const logOf = (directory: string, name: string): string => join(directory, `${name}.log`);

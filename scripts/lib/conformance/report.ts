@@ -8,8 +8,9 @@ export type SpecResult = {
   readonly sig: string;
   readonly group: Group;
   /**
-   * `skipped`: a further spec found that the cluster lacks what it tests, such as a cloud provider.
-   * Every cluster must pass a conformance spec, so one that skips itself has failed.
+   * `skipped`: a spec outside the conformance set found that the cluster lacks what it tests, such
+   * as a cloud provider. Every cluster must pass the conformance specs, so a conformance spec that
+   * skips itself counts as failed.
    */
   readonly outcome: 'passed' | 'failed' | 'skipped';
   /** The first line of the reason for a failure or a skip. */

@@ -1,4 +1,4 @@
-/** Compares a run of Kubernetes' suite with the known differences, and words the result. Pure. */
+/** Compares a run of Kubernetes' suite with the known differences, and formats the result. Pure. */
 
 import { tableOf } from '../../benchmarks/common/report.ts';
 import type { KnownDifference } from './known.ts';

@@ -12,7 +12,7 @@ import { licensesOf } from './licenses.ts';
 import { writeFiles } from './stage.ts';
 
 const MAIN = 'src/cli/main.ts';
-/** Installed beside the bundle; every other library is part of it. */
+/** The packages that are installed beside the bundle. Every other library is bundled. */
 const EXTERNAL = Object.keys(manifest.dependencies);
 
 /** Replaces the folder `out` with the product of the repository at `root`. */
@@ -29,7 +29,8 @@ export async function bundle(root: string, out: string): Promise<void> {
   for await (const file of glob([...files], { cwd: root })) {
     if (!file.endsWith('.ts')) await cp(join(root, file), join(out, file), { recursive: true });
   }
-  // Not in lib/: left behind by a broken upgrade, a file there would keep 0.4.0 from starting.
+  // package.json must not go into lib/. If a broken upgrade left it behind there, release 0.4.0
+  // could not start.
   const fields = { name: manifest.name, version: manifest.version, type: 'commonjs' };
   await writeFile(join(out, 'package.json'), `${JSON.stringify(fields)}\n`);
   const built = await buildConsole(root, 'smallest');
@@ -65,7 +66,10 @@ function replaceModules(modules: ReadonlyMap<string, References>): Plugin {
   };
 }
 
-/** `import()` of a CommonJS library has named exports in Node, but only a default one in esbuild. */
+/**
+ * In Node, `import()` of a CommonJS library provides named exports, but in esbuild's output only a
+ * default export. This plugin adds the named exports.
+ */
 function nameExports(root: string): Plugin {
   const namespace = 'exports';
   return {

@@ -8,19 +8,21 @@ import { ancestor } from 'acorn-walk';
 
 type Edit = { readonly start: number; readonly end: number; readonly text: string };
 
-/** The first line of every chunk, which the head of its function precedes. */
+/** The first line of every chunk. It reserves a line for the header of the wrapping function. */
 export const RESERVED_LINE = '//';
 
 /**
- * Returns the source of a `ChunkFunction`. Only the function of an entry may await. Throws if the
- * chunk has an export that changes later: its importers would keep the first value.
+ * Returns the source of a `ChunkFunction`. Only an entry chunk may use a top-level `await`. Throws
+ * if an exported variable is assigned inside a function, because the chunk's importers would keep
+ * seeing its first value.
  */
 export function chunkFunction(source: string, isEntry: boolean): string {
   const imports: string[] = [];
   const exported: (readonly [name: string, local: string])[] = [];
   const edits: Edit[] = [];
   const replace = ({ start, end }: AnyNode, text: string) => edits.push({ start, end, text });
-  // By name alone: esbuild gives no inner variable the name of one at the top.
+  // The variables that are assigned inside a function. Tracking names is enough, because esbuild
+  // never gives an inner variable the name of a top-level one.
   const late = new Set<string>();
   const assign = (target: AnyNode, ancestors: readonly AnyNode[]) => {
     if (!ancestors.some(({ type }) => type.includes('Function'))) return;
@@ -31,7 +33,8 @@ export function chunkFunction(source: string, isEntry: boolean): string {
       const module = `$need(${node.source.raw})`;
       const named: string[] = [];
       for (const one of node.specifiers) {
-        // Not of chunks: only of Node's own modules and of CommonJS, where both are `exports`.
+        // Default and namespace imports never refer to chunks. They occur only for Node's own
+        // modules and for CommonJS modules, where both mean the `exports` object.
         if (one.type !== 'ImportSpecifier') imports.push(`const ${one.local.name}=${module};`);
         else named.push(property(nameOf(one.imported), one.local.name));
       }
@@ -86,8 +89,9 @@ function boundBy(target: AnyNode | null): string[] {
 }
 
 /**
- * Each new text is filled up to the lines of the old one, and with spaces up to the column of the
- * code that follows it. V8 keeps the text in memory, so no line ends in such spaces.
+ * Applies the edits so that the remaining code keeps its line and column: each replacement is
+ * padded with newlines and spaces to the size of the text that it replaces. Padding at the end of a
+ * line is omitted, because V8 keeps the source text in memory.
  */
 function edited(source: string, edits: readonly Edit[]): string {
   let [result, at, spaces] = ['', 0, 0];

@@ -1,7 +1,8 @@
 /**
- * Runs the chunks of the built product, of which it is a part. Node's loader of ES modules resolves
- * each of their thousands of imports anew, and saves a module's code before any of its functions is
- * compiled. This one saves the code after it has run, with the functions that the program needed.
+ * Loads and runs the chunks of the built product, and ships with it. It replaces Node's ES module
+ * loader, which is slower for two reasons: that loader resolves each of the thousands of imports
+ * separately, and it caches a module's code before any of its functions has been compiled. This
+ * loader caches the code after it has run, so the cache includes the functions that were needed.
  */
 
 import { closeSync, fstatSync, openSync, readSync } from 'node:fs';
@@ -11,7 +12,10 @@ import { pathToFileURL } from 'node:url';
 import { Script } from 'node:vm';
 import { crc32 } from 'node:zlib';
 
-/** Returns the exports. The last three stand for `import … from`, `import()` and `import.meta`. */
+/**
+ * Runs a chunk and returns its exports. `need`, `load` and `meta` replace `import … from`,
+ * `import()` and `import.meta`.
+ */
 type ChunkFunction = (
   require: NodeJS.Require,
   need: (specifier: string) => unknown,
@@ -21,7 +25,7 @@ type ChunkFunction = (
 
 type Unsaved = { readonly file: string; readonly script: Script; readonly sourceSum: number };
 
-/** Time without a new chunk after which a program that goes on has done its start. */
+/** When no new chunk has been loaded for this long, startup is over and the cache is saved. */
 const SAVE_AFTER_MS = 2000;
 const SUM_BYTES = 4;
 /** Node's exit code for a top-level `await` that never settles. */
@@ -42,31 +46,38 @@ export async function runProgram(lib: string, entry: string): Promise<void> {
     exportsOf.set(specifier, (run as ChunkFunction)(require, need, load, { url }));
     return exportsOf.get(specifier);
   };
-  // As with `import()`, the caller's own chunk has run to its end first.
+  // Like `import()`, this is asynchronous, so the calling chunk runs to its end first.
   const load = (specifier: string) => Promise.resolve(specifier).then(need);
   const onUnsettled = () => {
     process.exitCode ??= EXIT_UNSETTLED;
   };
-  // A command that has failed has not run all that it usually does.
+  // Save only after success. A failed command has not compiled all the functions that it usually
+  // needs.
   process.once('beforeExit', (exitCode) => exitCode === 0 && code.save());
   process.once('beforeExit', onUnsettled);
   await load(`./${entry}`).finally(() => process.off('beforeExit', onUnsettled));
 }
 
-/** Each command has its own folder, since `status` and `up` call other functions of one chunk. */
+/**
+ * Returns the cache folder. Each command has its own, because commands such as `status` and `up`
+ * call different functions of the same chunk.
+ */
 function cacheOf(entry: string): string | undefined {
   const root = getCompileCacheDir();
   const [command = ''] = /^[a-z]+$/.exec(process.argv[2] ?? '') ?? [];
   return root && join(root, basename(entry, '.js'), command);
 }
 
-/** A file has a checksum of the source and the code, then the code: V8 checks neither. */
+/**
+ * The cache of V8's compiled code. Each file holds a checksum over the source and the code,
+ * followed by the code. The checksum is needed because V8 verifies neither.
+ */
 class CompiledCode {
   readonly #folder: string | undefined;
   readonly #unsaved: Unsaved[] = [];
   #timer: NodeJS.Timeout | undefined;
 
-  /** Without a folder nothing is kept. */
+  /** If `folder` is undefined, nothing is cached. */
   constructor(folder: string | undefined) {
     this.#folder = folder;
   }
@@ -84,7 +95,7 @@ class CompiledCode {
     return script;
   }
 
-  /** Saves one chunk in a turn of the event loop. Never rejects. */
+  /** Saves the unsaved chunks, one per turn of the event loop. Never rejects. */
   async save(): Promise<void> {
     const unsaved = this.#unsaved.splice(0);
     if (this.#folder === undefined || unsaved.length === 0) return;
@@ -123,7 +134,10 @@ function readUnpooled(file: string): Buffer {
   }
 }
 
-/** Undefined for a file that is missing, of another source, torn, or being written. */
+/**
+ * Returns the cached code, or undefined if the file is missing, belongs to a different source, is
+ * damaged, or is still being written.
+ */
 function readCode(file: string, sourceSum: number): Buffer | undefined {
   try {
     const bytes = readUnpooled(file);

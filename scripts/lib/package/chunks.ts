@@ -10,7 +10,10 @@ import { positionRows } from './position-rows.ts';
 import { writeFiles } from './stage.ts';
 
 export type Programs = {
-  /** By its source file from the root: the name of the file that Node is given, without `.js`. */
+  /**
+   * Maps each entry's source file, relative to the root, to the name of the file that starts the
+   * program, without `.js`.
+   */
   readonly entries: ReadonlyMap<string, string>;
   /** Packages that are not bundled. Default none. */
   readonly external?: string[];
@@ -34,7 +37,8 @@ export async function buildChunks(
     absWorkingDir: root,
     entryPoints: [...entries].map(([file, name]) => ({ in: file, out: name })),
     entryNames: '[name]-[hash]',
-    // Nothing is written there: the maps name their sources from the root, wherever `lib` is.
+    // Nothing is written to `outdir`. With this value, source maps name their sources relative to
+    // the root, wherever `lib` is.
     outdir: '.',
     write: false,
     bundle: true,
@@ -45,7 +49,8 @@ export async function buildChunks(
     banner: { js: RESERVED_LINE },
     sourcemap: 'external',
     sourcesContent: false,
-    // V8 keeps the text in memory. Names stay for stacks; a crash prints its line.
+    // Minify whitespace, because V8 keeps the source text in memory. Keep names, for stack traces,
+    // and keep lines short, because a crash prints the source line.
     minifyWhitespace: true,
     lineLimit: 200,
     legalComments: 'none',
@@ -62,7 +67,8 @@ export async function buildChunks(
     }
     const { entryPoint } = metafile.outputs[name] ?? {};
     const chunk = chunkFunction(text, entryPoint !== undefined);
-    // Throws for what a function cannot hold, such as an `await` in a module that others import.
+    // Compile the chunk as a check. This throws for code that cannot be wrapped in a function, such
+    // as a top-level `await` in a module that others import.
     new Script(chunk, { filename: name });
     files[name] = chunk;
     const program = entries.get(entryPoint ?? '');

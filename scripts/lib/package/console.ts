@@ -1,4 +1,6 @@
-/** Builds the console: a page, and scripts and styles that are named by their content. */
+/**
+ * Builds the web console: an HTML page, and scripts and styles with a content hash in their names.
+ */
 
 import { readFile } from 'node:fs/promises';
 import { join, relative } from 'node:path';
@@ -8,7 +10,7 @@ import { FEATURES } from '../../../src/features/index.ts';
 import { licensesOf } from './licenses.ts';
 
 export type BuiltConsole = {
-  /** By their path below /ui/; an asset also as `.br` and `.gz`. */
+  /** The files by their path below /ui/. Each asset also has a `.br` and a `.gz` version. */
   readonly files: Readonly<Record<string, string | Buffer>>;
   /** The sources, from the repository's root. */
   readonly inputs: readonly string[];
@@ -64,7 +66,10 @@ export async function buildConsole(
   return { files, inputs };
 }
 
-/** Makes the module with the views of the listed features, since a browser cannot load the list. */
+/**
+ * Generates the module that imports the console views of all features. A browser cannot load the
+ * list of features itself.
+ */
 function featureViews(root: string): Plugin {
   const namespace = 'feature-views';
   const names = FEATURES.filter(({ hasConsole }) => hasConsole).map(({ name }) => name);
@@ -98,7 +103,8 @@ function firstView({ outputs }: Metafile) {
     ...(styles === undefined ? [] : [`<link rel="stylesheet" href="/ui/${styles}">`]),
     `<script type="module" src="/ui/${main}"></script>`,
     ...[...scripts].slice(1).map((name) => `<link rel="modulepreload" href="/ui/${name}">`),
-    // The console loads them when it is idle, since it must outlive the node that served it.
+    // The console loads these scripts when it is idle, because it must keep working after the node
+    // that served it has gone down.
     `<meta name="lazy-scripts" content="${lazy.map((name) => `/ui/${name}`).join(' ')}">`,
   ];
   return { styles, tags };

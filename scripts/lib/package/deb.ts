@@ -1,4 +1,4 @@
-/** Builds a Debian package: the same bytes from the same commit and the same dpkg-deb. */
+/** Builds a Debian package. The same commit and the same dpkg-deb produce the same bytes. */
 
 import { hash } from 'node:crypto';
 import { readFile, writeFile } from 'node:fs/promises';

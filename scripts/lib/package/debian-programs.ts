@@ -7,7 +7,7 @@ import { DOCS, PRODUCT } from './tree.ts';
 
 /** A source package of Debian. */
 export type Source = { readonly name: string; readonly version: string };
-/** `parts` are linked into it. */
+/** `parts` are the source packages that are linked into the program. */
 export type DebianProgram = Source & { readonly license: string; readonly parts: Source[] };
 
 const PACKAGES = [
@@ -62,7 +62,7 @@ export function addDebianPrograms(stage: string, cpu: string): Promise<DebianPro
   });
 }
 
-/** The package's own source comes first. */
+/** Returns the source packages that `deb` was built from. Its own source comes first. */
 async function sourcesOf(deb: string): Promise<Source[]> {
   const fields = ['source:Package', 'source:Version', 'Built-Using', 'Static-Built-Using'];
   const [name, version, ...used] = fields.map((field) => `\${${field}}`);

@@ -1,12 +1,13 @@
 /**
- * The product names its own files in one form, `new URL('<literal>', import.meta.url)`. The build
- * finds them by it, and points them at their place in the built product.
+ * The product refers to its own files in only one form, `new URL('<literal>', import.meta.url)`.
+ * The build finds the references by that form, and rewrites them to the files' locations in the
+ * built product.
  */
 
 import { dirname, join } from 'node:path';
 
 export type References = {
-  /** The module, with as many lines as before. */
+  /** The rewritten source of the module, with the same number of lines as the original. */
   readonly text: string;
   /** Paths from the repository's root; `*` stands for a placeholder of a template literal. */
   readonly files: readonly string[];

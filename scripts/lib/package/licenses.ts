@@ -25,7 +25,7 @@ export async function licensesOf(root: string, paths: readonly string[]): Promis
   return [...new Set(sections)].sort().join('\n');
 }
 
-/** Returns the packages in a text of `licensesOf`, each once. */
+/** Parses a text that `licensesOf` produced, and returns each package in it once. */
 export function librariesIn(licenses: string): Library[] {
   const titles = new Map([...licenses.matchAll(TITLE)].map((title) => [title[0], title]));
   return [...titles.values()].map(([, name = '', version = '', license = '']) => ({

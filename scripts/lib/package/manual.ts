@@ -1,4 +1,4 @@
-/** The manual page and the default configuration, from the command line's own texts. Pure. */
+/** Generates the manual page and the default configuration from the CLI's help texts. Pure. */
 
 import type { Command, Option } from 'commander';
 import { helpOf } from '../../../src/cli/help/apply-help.ts';

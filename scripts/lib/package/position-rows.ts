@@ -1,4 +1,7 @@
-/** Decodes a source map (ECMA-426) for the table that the product reads in its place. */
+/**
+ * Decodes a source map (ECMA-426) into the rows of the position table that the product ships
+ * instead.
+ */
 
 import type { PositionRow } from '../../../src/lib/position-table.ts';
 
@@ -10,7 +13,8 @@ const BASE64 = 'ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/
 export function positionRows(sourceMap: string): PositionRow[] {
   const { sources, mappings } = JSON.parse(sourceMap) as SourceMap;
   const rows: PositionRow[] = [];
-  // Each field of a segment is relative to that of the one before; the column only within a line.
+  // Each field of a segment is a delta from the previous segment. Only the column is reset on each
+  // line.
   let [sourceIndex, sourceLine] = [0, 1];
   for (const [index, segments] of mappings.split(';').entries()) {
     const line = index + 1;

@@ -20,17 +20,20 @@ export type Component = {
   readonly purl?: string;
   readonly cpe?: string;
   readonly licenses?: readonly { readonly expression: string }[];
-  /** What is linked into it. */
+  /** The components that are linked into this component. */
   readonly components?: readonly Component[];
 };
 
-/** Follows the name of the package's file. */
+/** Appended to the package's file name to name its SBOM. */
 export const SBOM_SUFFIX = '.cdx.json';
 
 /** Entries of `process.versions` that are no libraries. */
 const NOT_LIBRARIES = ['node', 'modules', 'napi', 'unicode'];
 
-/** Writes it beside the package. It has no date and no hash, so signing the package leaves it valid. */
+/**
+ * Writes the SBOM beside the package `file`. The SBOM has no date and no hash, so it stays valid
+ * when the package is signed.
+ */
 export function writeSbom(file: string, contents: Contents): Promise<void> {
   return writeFile(
     file + SBOM_SUFFIX,
@@ -38,7 +41,10 @@ export function writeSbom(file: string, contents: Contents): Promise<void> {
   );
 }
 
-/** Throws if the package has another Node than this process, which is asked for Node's libraries. */
+/**
+ * Builds the SBOM. The versions of Node's libraries are taken from this process, so it throws if
+ * the package contains a different version of Node.
+ */
 export function sbomOf(fileName: string, { licenses, programs = [] }: Contents) {
   const { name, version, license } = manifest;
   const component = {

@@ -8,7 +8,7 @@ import { copyDocuments } from './documents.ts';
 import { writeSbom } from './sbom.ts';
 import { normalizeModes, runTool, withStage, writeFiles } from './stage.ts';
 
-/** Fields that only a checkout, or the installation from a git URL, has a use for. */
+/** The fields of package.json that only a checkout or an installation from a git URL needs. */
 const CHECKOUT_FIELDS = ['scripts', 'devDependencies', 'overrides', 'bundleDependencies'];
 
 /** Writes skein-<version>.tgz and its SBOM into the folder `out`; returns its path. */

@@ -1,4 +1,4 @@
-/** The files that the Debian package and the rpm have in common, as they lie on a machine. */
+/** Stages the files that the Debian package and the rpm share, at their installed paths. */
 
 import { globSync } from 'node:fs';
 import { cp, mkdir, readFile, rename, rm, symlink } from 'node:fs/promises';
@@ -74,7 +74,7 @@ export async function stageTree(
   return licenses;
 }
 
-/** That of SOURCE_DATE_EPOCH, or else of the last commit. */
+/** Returns the date in SOURCE_DATE_EPOCH, or else the date of the last commit. */
 export async function dateOfBuild(root: string): Promise<Date> {
   const epoch =
     process.env['SOURCE_DATE_EPOCH'] ||
@@ -82,7 +82,10 @@ export async function dateOfBuild(root: string): Promise<Date> {
   return new Date(Number(epoch) * 1000);
 }
 
-/** Gives every file that date. Returns the variable that gives it to the archive's maker. */
+/**
+ * Sets the times of all files in `stage` to `date`. Returns the environment variable that passes
+ * the same date to dpkg-deb or rpmbuild.
+ */
 export async function setDates(stage: string, date: Date): Promise<NodeJS.ProcessEnv> {
   const epoch = String(date.getTime() / 1000);
   const touch = ['touch', '--no-dereference', `--date=@${epoch}`];
@@ -125,7 +128,7 @@ async function installDependencies(
     await rename(join(prefix, 'node_modules'), modules);
   });
   const packages = globSync('node_modules/{*,@*/*}/package.json', { cwd: product });
-  // They are optional for npm, which passes over a failed download.
+  // These packages are optional dependencies, so npm ignores a failure to download them.
   for (const name of ['node', 'koffi', 'msgpackr-extract']) {
     if (packages.some((path) => path.includes(`/${name}-linux-${cpu}/`))) continue;
     throw new Error(`npm could not download ${name}-linux-${cpu}`);

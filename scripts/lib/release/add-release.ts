@@ -1,4 +1,7 @@
-/** The folders releases/<version> of a download site. Each appears whole, and never changes. */
+/**
+ * Manages the folders releases/<version> of a download site. Each folder appears atomically, and
+ * never changes afterwards.
+ */
 
 import { hash, type KeyObject } from 'node:crypto';
 import { existsSync, globSync } from 'node:fs';
@@ -43,7 +46,8 @@ export async function addRelease({ folder, ed25519, openPgp }: Site, built: stri
   const [version, other] = new Set(sboms.map(({ metadata }) => metadata.component.version));
   if (version === undefined || other !== undefined)
     throw new Error(`${built} must have the packages of one version`);
-  // dpkg takes the suffix for a revision, which ranks above the release itself.
+  // dpkg reads a suffix after `-` as a package revision, so it would rank a prerelease above the
+  // release itself.
   if (version.includes('-'))
     throw new Error(`${version} is a prerelease, which a site cannot hold`);
   const target = join(folder, 'releases', version);
@@ -81,14 +85,19 @@ export async function verifyReleases({ folder, openPgp }: Site): Promise<void> {
   }
 }
 
-/** The GPL and LGPL ask for the source of busybox, and of the C library in it. */
+/**
+ * The GPL and LGPL require publishing the source of busybox and of the C library linked into it.
+ */
 function owedSources(component: Component): Component[] {
   const isOwed =
     component.purl?.startsWith('pkg:deb/') && component.licenses?.[0]?.expression.includes('GPL');
   return isOwed ? [component, ...(component.components ?? [])] : [];
 }
 
-/** A .dsc is written after the archives that it names, so it shows that a source is complete. */
+/**
+ * Downloads the missing source packages. A .dsc file is copied after the archives that it names, so
+ * its presence shows that the source is complete.
+ */
 async function addSources(folder: string, sources: readonly Component[]): Promise<void> {
   const target = join(folder, 'sources');
   const missing = sources

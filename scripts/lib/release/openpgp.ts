@@ -1,4 +1,7 @@
-/** The OpenPGP key of a download site. It stays with gpg, whose agent asks for its passphrase. */
+/**
+ * The OpenPGP key of a download site. The secret key stays in gpg, whose agent asks for the
+ * passphrase.
+ */
 
 import { findProgram } from '../../../src/lib/linux/find-program.ts';
 import { runTool } from '../package/stage.ts';
@@ -15,7 +18,10 @@ export class OpenPgpKey {
     this.#fingerprint = fingerprint;
   }
 
-  /** Rejects unless `id` names one secret key, whose primary key can sign for every supported rpm. */
+  /**
+   * Rejects unless `id` names exactly one secret key, whose primary key is an RSA signing key. RHEL
+   * 9 needs RSA.
+   */
   static async find(id: string): Promise<OpenPgpKey> {
     const listed = await gpg('--with-colons', '--list-secret-keys', '--', id);
     const rows = listed.split('\n').map((line) => line.split(':'));

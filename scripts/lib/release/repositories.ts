@@ -1,4 +1,7 @@
-/** What a download site has beside its releases. It is made anew from all of them. */
+/**
+ * Writes the files of a download site other than the releases: indexes, keys and install.sh. The
+ * indexes are rebuilt from all releases each time.
+ */
 
 import { createPublicKey } from 'node:crypto';
 import { globSync } from 'node:fs';
@@ -9,10 +12,16 @@ import { runTool, withStage, writeFiles } from '../package/stage.ts';
 import { gzip, template } from '../package/tree.ts';
 import type { Site } from './add-release.ts';
 
-/** Not `stable`, which a pin or a default release of the machine may name. */
+/**
+ * The suite is not called `stable`, because a machine's apt pin or default release may use that
+ * name.
+ */
 const SUITE = 'skein';
 
-/** Returns it without a last slash. Throws unless a shell, apt and dnf all take it literally. */
+/**
+ * Returns the URL without a trailing slash. Throws if it has characters that a shell, apt or dnf
+ * would not take literally.
+ */
 export function parseBaseUrl(text: string): string {
   if (/^https?:\/\/[\w[][\w.:[\]-]*(\/[\w.~+/-]*)?$/.test(text)) return text.replace(/\/+$/, '');
   throw new Error(
@@ -63,7 +72,8 @@ async function writeAptIndex({ folder, openPgp }: Site): Promise<void> {
 }
 
 async function writeDnfIndex({ folder, openPgp }: Site): Promise<void> {
-  // An interrupted run leaves it, and the next would take it for a lock.
+  // An interrupted createrepo_c leaves this folder behind, and the next run would treat it as a
+  // lock.
   await rm(join(folder, '.repodata'), { recursive: true, force: true });
   await withStage(async (stage) => {
     const rpms = globSync('releases/*/*.rpm', { cwd: folder });

@@ -51,7 +51,10 @@ function namedFolders(files: Files): string[] {
   });
 }
 
-/** The kustomizations and charts that no other one uses, without kustomize's Components. */
+/**
+ * Returns the folders of kustomizations and charts that no other kustomization or chart includes.
+ * Kustomize Components are left out.
+ */
 function unusedFolders(files: Files): string[] {
   const used = new Set<string>();
   const folders: string[] = [];

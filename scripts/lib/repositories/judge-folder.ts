@@ -74,8 +74,8 @@ export async function judgeFolder(tree: CommitTree, path: string): Promise<Verdi
 }
 
 /**
- * Renders for a site without labels, and for a site with the name and labels of each overlay. A
- * label that a placeholder asks for gets a sample value, as the real sites have one.
+ * Renders the folder for a site without labels, and for a site that matches each overlay. A site
+ * label that a placeholder refers to gets a sample value, because real sites would have that label.
  */
 async function renderForSites({ name: bundle, spec }: Folder): Promise<void> {
   const asked = JSON.stringify(spec).match(/(?<=\$\{fleet\.site\.labels\.)[\w./-]+/g) ?? [];

@@ -5,7 +5,10 @@ import type { Shard } from './selection.ts';
 import { tierOf } from './tiers.ts';
 import { TIMES_FILE } from './times.ts';
 
-/** For `--since` alone. With the installation on a clean machine, the run stays below 30 minutes. */
+/**
+ * The time budget if `--since` is given without `--minutes`. Including the installation on a clean
+ * machine, such a run stays below 30 minutes.
+ */
 const MINUTES_DEFAULT = 26;
 
 export const HELP = `scripts/test
@@ -33,7 +36,7 @@ export type Request =
   | { readonly kind: 'all'; readonly resume: boolean; readonly shard: Shard }
   | { readonly kind: 'some'; readonly resume: boolean; readonly files: readonly string[] };
 
-/** What `args` ask of the test `files`. Throws if an argument would have no effect. */
+/** Parses `args`; `files` are all test files. Throws if an argument would have no effect. */
 export function parseRequest(args: readonly string[], files: readonly string[]): Request {
   const { values, positionals: words } = parseArgs({
     args: [...args],

@@ -1,6 +1,6 @@
 /**
- * Gives unit files only what an ordinary user has on a minimal system. A file that needs more then
- * fails on its author's machine and in CI, and not first on the machine of a new user.
+ * Restricts unit tests to the programs and rights that an ordinary user has on a minimal system. A
+ * test that needs more then fails for its author and in CI, before it can fail for a new user.
  */
 
 import { spawnSync } from 'node:child_process';

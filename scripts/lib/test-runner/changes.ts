@@ -1,17 +1,20 @@
-/** Asks git what has changed since the last landing. */
+/** Asks git what has changed since the last "landing", the last batch of commits to be merged. */
 
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { runCommand } from '../../../src/lib/linux/command.ts';
 
 export type Changes = {
-  /** The commit that the checkout is compared with; undefined if the history has none so old. */
+  /** The commit to compare the checkout with; undefined if no commit is old enough. */
   readonly base: string | undefined;
-  /** From the repository's root, with what is not committed yet. */
+  /** The changed paths, relative to the repository's root. Uncommitted changes are included. */
   readonly paths: readonly string[];
 };
 
-/** A clone that CI makes cannot know where the last landing was: commits as close as this are one. */
+/**
+ * A clone made by CI cannot tell where the last landing was. So all commits within this many hours
+ * of HEAD count as one landing.
+ */
 const LANDING_HOURS = 6;
 
 const git = async (root: string, ...args: string[]): Promise<string> =>

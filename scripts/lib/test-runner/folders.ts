@@ -1,4 +1,7 @@
-/** The test files that run a folder's code in another process, and so do not import it. */
+/**
+ * Maps source folders to the test files that run their code in another process. Those tests do not
+ * import the code, so the import graph cannot find them.
+ */
 
 const labs = (...names: string[]): string[] => names.map((name) => `e2e/${name}`);
 
@@ -22,8 +25,9 @@ const INSTALLED = [...labs('debian-package', 'npm-package', 'release', 'upgrade'
 const COMMANDS = [...labs('node', 'site', 'remote-commands'), 'test/cli/'];
 
 /**
- * For the start of a path, words of the test files that a change there can touch. The last row that
- * matches counts, so a folder stands before its parts.
+ * Each key is a prefix of source paths. Its value lists substrings of the paths of the test files
+ * that a change there can affect. The last matching entry wins, so a folder must be listed before
+ * its subfolders.
  */
 export const FOLDERS: Readonly<Record<string, readonly string[]>> = {
   'package.json': ['test/'],

@@ -1,4 +1,6 @@
-/** The gate: types, lint and format, layering and unused exports, beside the unit files. */
+/**
+ * The gate: checks types, lint and format, layering and unused exports, while the unit tests run.
+ */
 
 import { spawn } from 'node:child_process';
 import { findViolations } from '../layering.ts';
@@ -23,7 +25,10 @@ export async function runGate(run: TestRun, unitFiles: readonly string[]): Promi
   await Promise.all([checks(), run.files('unit', unitFiles, { jobs: TIERS.unit.jobs })]);
 }
 
-/** Runs a tool below the priority of the tests beside it, which have timers to meet. */
+/**
+ * Runs a tool at a lower priority than the unit tests that run at the same time, because those
+ * depend on timers.
+ */
 function runTool(root: string, program: string, args: readonly string[]): Promise<boolean> {
   return new Promise((resolve) => {
     const child = spawn('nice', ['-n', '5', `${root}/node_modules/.bin/${program}`, ...args], {

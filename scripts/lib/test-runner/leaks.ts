@@ -1,4 +1,7 @@
-/** Finds the state that a test file leaves behind in a warm process: changed globals and open handles. */
+/**
+ * Finds the state that a test file leaves behind in a warm process (worker.ts), which later files
+ * share: changed globals and open handles.
+ */
 
 import fs from 'node:fs';
 
@@ -48,7 +51,7 @@ export function changesSince(before: Globals): string[] {
 
 /** Counts sockets, child processes, file watchers and threads, also those that do not hold the event loop. */
 export function countHandles(): number {
-  // The report would look up the name of every socket's peer.
+  // Without this option, the report would do a reverse DNS lookup for every socket's peer.
   Object.assign(process.report, { excludeNetwork: true });
   const { libuv, workers } = process.report.getReport() as {
     libuv: { type: string; is_active: boolean }[];

@@ -1,4 +1,7 @@
-/** The last result of each test file in this checkout, for `--resume`, the rotation and `--save-times`. */
+/**
+ * Stores the last result of each test file in this checkout. `--resume`, `--save-times` and the
+ * order of files under `--minutes` use these results.
+ */
 
 import { createHash } from 'node:crypto';
 import {
@@ -22,7 +25,10 @@ const RESULTS_FILE = 'node_modules/.cache/test-results.json';
 /** The paths of .gitignore, and git's own. */
 const NOT_A_SOURCE = /(^|\/)(\.git|\.tap|node_modules)$|\.log$|^(dist|packages|tmp|[^/]*\.tgz)$/;
 
-/** A digest that changes with any source below `root`. It needs no git, which an archive lacks. */
+/**
+ * Returns a digest that changes when any source file below `root` changes. It does not use git, so
+ * it also works in an unpacked archive.
+ */
 export function digestOfSources(root: string): string {
   const hash = createHash('sha256');
   const addFolder = (folder: string): void => {
@@ -41,7 +47,7 @@ export class Results {
   readonly #path: string;
   #kept: Map<string, KeptResult>;
 
-  /** Reads those of the repository at `root`; a new checkout has none. */
+  /** Reads the stored results of the repository at `root`. A new checkout has none. */
   constructor(root: string) {
     this.#path = join(root, RESULTS_FILE);
     this.#kept = this.#read();

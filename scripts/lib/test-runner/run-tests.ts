@@ -11,7 +11,7 @@ export type FileResult = Readonly<TestTally> & { readonly seconds: number };
 
 export type TestRunOptions = {
   readonly root: string;
-  /** Files run at once. */
+  /** How many files run at once. */
   readonly jobs: number;
   /** How a file is run. Warm files share a process, so they must have the same mode. */
   readonly modeOf: (file: string) => ProcessMode;
@@ -25,12 +25,17 @@ export type TestRunOptions = {
 type FileOutcome = FileResult & { readonly report: string };
 
 /**
- * Source text by which a file gets a process of its own: it imports other test files, which a process evaluates only once,
- * it measures the heap or the event loop, to which earlier files would contribute, or it sets the CAs, which Node reads once.
+ * A test file whose source matches this pattern gets its own process. There are three reasons:
+ * - It imports other test files, and a process evaluates each module only once.
+ * - It measures the heap or the event loop, which earlier files would affect.
+ * - It sets the trusted CAs, which Node reads only once.
  */
 const NEEDS_OWN_PROCESS =
   /import\W+[\w./-]+\.test\.ts'|memoryUsage|measureTurns|askWithoutStall|SSL_CERT_FILE/;
-/** Such a file runs itself again in namespaces and exits, which a warm process takes for a failure. */
+/**
+ * Matches a test file that re-runs itself in new namespaces and then exits. In a warm process that
+ * exit would count as a failure.
+ */
 const RUNS_ITSELF = /^enter(?:Unshared|Namespaces|OwnNetwork|OwnMachine)\(/m;
 
 /** The test files (`*.test.ts`) of the repository at `root`, by their paths from there, sorted. */
@@ -72,7 +77,8 @@ export async function runTests(
       print(`  ${mark} ${file} (${result.passed} passed, ${result.seconds.toFixed(1)} s)`);
       if (result.failed === 0) continue;
       print(report);
-      // An earlier file may be to blame, by a timer or a module's state that no check for leaks sees.
+      // An earlier file may be the cause, through a timer or module state that the leak check
+      // cannot see.
       if (before.length > 0) print(`    (earlier in its process: ${before.join(' ')})`);
     }
     await common?.stop();
@@ -96,7 +102,7 @@ async function runFile(file: string, host: TestProcess): Promise<FileOutcome> {
   parser.end(stdout);
   const whole = await parsed;
   const isUnreported = tally.failed === 0;
-  // A file that dies, breaks off or passes no test has failed whatever it printed before.
+  // A file that crashes, stops early or passes no test has failed, whatever it printed before.
   if ((code !== 0 || !whole) && tally.failed === 0) tally.failed++;
   if (tally.passed + tally.failed === 0) tally.failed++;
   if (tally.failed === 0) return { ...tally, seconds, report: '' };

@@ -1,4 +1,6 @@
-/** In which order files take their turn, and whether one still fits into the run. Pure. */
+/**
+ * For a run with `--minutes`: orders the test files, and decides whether a file still fits. Pure.
+ */
 
 import { hash } from 'node:crypto';
 import type { KeptResult } from './results.ts';
@@ -12,13 +14,19 @@ export type TurnFacts = {
   readonly sources: string;
 };
 
-/** Two files at once disturb each other unevenly. */
+/**
+ * A safety factor for expected times, because two files that run at once slow each other unevenly.
+ */
 const MARGIN = 1.2;
 
 /**
- * First what failed last time, so that a second run cannot pass by leaving it out; then what the
- * changes touch and has not yet run with them; then what has not run for the longest time. A new
- * checkout has no results, so there the sources choose: each landing has another order.
+ * Orders the files by priority:
+ * 1. Files that failed last time, so that a second run cannot pass by leaving them out.
+ * 2. Files that the changes can affect and that have not yet run with the current sources.
+ * 3. Files that have not run for the longest time.
+ *
+ * Ties are broken by a hash of the sources. So a new checkout, which has no results, gets a
+ * different order for each version of the sources.
  */
 export function inTurnOrder(files: readonly string[], facts: TurnFacts): string[] {
   const { touched, results, sources } = facts;
@@ -36,7 +44,7 @@ export function inTurnOrder(files: readonly string[], facts: TurnFacts): string[
   return files.toSorted((a, b) => compare(rankOf(a), rankOf(b)));
 }
 
-/** The length of a run. It decides only which files start, never whether one passes. */
+/** The time budget of a run. It decides only which files start, never whether a file passes. */
 export class Budget {
   readonly #times: Times;
   readonly #seconds: number;
@@ -48,7 +56,10 @@ export class Budget {
     this.#seconds = seconds;
   }
 
-  /** Learns from a file that has passed how this machine compares with the recorded times. */
+  /**
+   * Records the time of a file that passed, to estimate this machine's speed relative to the
+   * recorded times.
+   */
   observe(file: string, seconds: number): void {
     const recorded = this.#times.recorded.get(file);
     if (recorded === undefined) return;

@@ -1,4 +1,7 @@
-/** The temporary directory of a run. It takes with it whatever a failed or killed test has left. */
+/**
+ * The temporary directory of a test run. Removing it also removes whatever a failed or killed test
+ * has left there.
+ */
 
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -6,7 +9,10 @@ import { chmod, mkdtemp } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 
-/** Waits for the end of its input. `removeTree` deletes nothing through a mount that a test left. */
+/**
+ * The script of the process that removes the directory when its standard input closes. `removeTree`
+ * does not delete through a mount that a test has left.
+ */
 const JANITOR = `
   const { removeTree } = await import(process.argv[1]);
   await process.stdin.toArray();

@@ -1,4 +1,7 @@
-/** Which files belong to the plain run and to a shard, and how a run names the others. Pure. */
+/**
+ * Selects the files of the plain run (no arguments) and of a shard, and describes the files that
+ * were not run. Pure.
+ */
 
 import { MAIN_JOB, TIERS, tierOf } from './tiers.ts';
 import type { Times } from './times.ts';

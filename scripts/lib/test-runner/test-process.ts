@@ -1,4 +1,7 @@
-/** The runner's end of a process that runs test files: its output, its deadline and its end. */
+/**
+ * Controls a child process that runs test files: collects its output, enforces its deadline, and
+ * stops it.
+ */
 
 import { type ChildProcess, spawn } from 'node:child_process';
 import { join } from 'node:path';
@@ -6,26 +9,35 @@ import { join } from 'node:path';
 export type ProcessMode = {
   /** A file that runs longer is killed and counts as failed. */
   readonly deadlineMs: number;
-  /** Whether the process is `worker.ts`, which takes many files, and not the test file itself. */
+  /**
+   * If true, the process is `worker.ts`, which runs many files in turn. Otherwise it is the test
+   * file itself.
+   */
   readonly warm: boolean;
   /** Further environment variables. Default: none. */
   readonly env?: NodeJS.ProcessEnv;
-  /** A command that executes Node.js in its own place, such as `setpriv`. Default: none. */
+  /** A command that replaces itself with Node.js (exec), such as `setpriv`. Default: none. */
   readonly wrapper?: readonly string[];
 };
 
-/** The exit code of a file, or in words what ended it, and whether its process can take another. */
+/**
+ * A file's exit code, or a description of what ended it, and whether its process can run another
+ * file.
+ */
 export type FileEnd = { readonly code: number | string; readonly reusable: boolean };
 
 export type FileOutput = FileEnd & { readonly stdout: string; readonly stderr: string };
 
-/** Precedes a `FileEnd` in JSON on a worker's standard output, where it cannot overtake the file's TAP. */
+/**
+ * A worker prints this mark and a `FileEnd` in JSON after each file. It uses standard output, so
+ * that the message cannot arrive before the file's TAP output.
+ */
 export const END_MARK = '\0end of test file ';
 
 const STDERR_KEPT_BYTES = 200_000;
 /** Between SIGTERM, which lets a test clean up, and SIGKILL. */
 const KILL_GRACE_MS = 20_000;
-/** For output that is on its way when a file's process has ended. */
+/** How long to wait for remaining output after a file's process has exited. */
 const OUTPUT_GRACE_MS = 1_000;
 
 type Running = {
@@ -47,7 +59,10 @@ export function forwardSigterm(): void {
   });
 }
 
-/** Runs one file at a time, in the process of the last one if that is reusable and in a new one if not. */
+/**
+ * Runs one test file at a time. Reuses the previous file's process if possible, and otherwise
+ * starts a new process.
+ */
 export class TestProcess {
   readonly #root: string;
   readonly #mode: ProcessMode;
@@ -58,7 +73,7 @@ export class TestProcess {
     this.#mode = mode;
   }
 
-  /** The files with which the next one would share its process. */
+  /** The files that have already run in the current process, which the next file would share. */
   get files(): readonly string[] {
     return this.#running?.files ?? [];
   }
@@ -92,12 +107,12 @@ export class TestProcess {
       child.kill('SIGTERM');
     }, deadlineMs);
     const hard = setTimeout(() => child.kill('SIGKILL'), deadlineMs + KILL_GRACE_MS);
-    // A worker outlives its file, so there even an exit code of 0 means that the file broke off.
+    // A worker should outlive each file. So if it exits, even with code 0, the file stopped early.
     const gone = warm ? exited.then((end) => asFailure(end, 'before the end of the file')) : exited;
     let end = await Promise.race([marked.promise, gone]);
     clearTimeout(soft);
     clearTimeout(hard);
-    // A handler of SIGTERM may have ended the hang in good order.
+    // A file that missed its deadline has failed, even if its SIGTERM handler then exited cleanly.
     if (isOverdue) end = asFailure(end, `after the deadline of ${deadlineMs / 1000} s`);
     if (!end.reusable || end.code !== 0) await this.stop();
     child.stdout?.off('data', onStdout);
@@ -130,7 +145,8 @@ export class TestProcess {
         GOMAXPROCS: '1',
         ...process.env,
         ...env,
-        // The deadline here is the only one: tap's own is 30 s a file, which a busy machine needs at times.
+        // Give tap the same deadline. Its default of 30 s for a file can be too short on a busy
+        // machine.
         TAP_TIMEOUT: `${deadlineMs / 1000}`,
       },
     });
@@ -146,7 +162,10 @@ function asFailure({ code }: FileEnd, when: string): FileEnd {
   return { code: `${code}, ${when}`, reusable: false };
 }
 
-/** Resolves once the output is complete; a program left behind may hold it open and is not waited for. */
+/**
+ * Resolves when the process has exited and its output is complete. A leftover program may keep the
+ * output open, so the wait for the output is limited to OUTPUT_GRACE_MS.
+ */
 async function exitOf(child: ChildProcess): Promise<FileEnd> {
   const streams = [child.stdout, child.stderr];
   const closed = streams.map((stream) => new Promise((resolve) => stream?.once('close', resolve)));

@@ -8,9 +8,12 @@ import { withScratch } from './scratch.ts';
 import { TIERS, tierOf } from './tiers.ts';
 
 export type TestRunHooks = {
-  /** A result that counts instead of running the file. Default: none. */
+  /** Returns an earlier result to use instead of running the file. Default: none. */
   readonly earlier?: (file: string) => FileResult | undefined;
-  /** The last result with these sources; a failure counts if the file may not start. Default: none. */
+  /**
+   * Returns the file's last result with the current sources. If there is no time to run the file,
+   * an earlier failure still counts. Default: none.
+   */
   readonly last?: (file: string) => FileResult | undefined;
   readonly onResult?: (file: string, result: FileResult) => void;
   /** Further environment variables of a file's process. Default: none. */
@@ -48,7 +51,7 @@ export class TestRun {
     });
   }
 
-  /** Runs `files` in their order, each as its tier asks. */
+  /** Runs `files` in the given order, each with the settings of its tier. */
   async files(
     name: string,
     files: readonly string[],
@@ -114,7 +117,8 @@ export class TestRun {
         ...this.#hooks.envOf?.(file),
       };
       if (tier !== 'unit') return { ...TIERS[tier], env };
-      // With SUDO_UID, commands would give their files to that user, which takes a capability.
+      // With SUDO_UID set, commands would chown their files to that user, which needs a capability
+      // that unit tests do not have.
       return { ...TIERS.unit, wrapper, env: { ...env, PATH, SUDO_UID: undefined } };
     };
   }

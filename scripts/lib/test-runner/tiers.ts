@@ -6,13 +6,14 @@ export type TierMode = {
   /** Whether files share processes. */
   readonly warm: boolean;
   /**
-   * Files at once, on two cores. Unit and system files wait for elections, leases or programs much
-   * of the time, while two labs, or two files that compute, fill the cores.
+   * How many files run at once, tuned for two cores. Unit and system tests spend much of their time
+   * waiting for elections, leases or programs, so more of them fit. Two labs, or two CPU-heavy
+   * files, fill both cores.
    */
   readonly jobs: number;
-  /** Only ends a hang: a file that runs longer is killed and has failed. */
+  /** Only meant to end a hang: a file that runs longer is killed and counts as failed. */
   readonly deadlineMs: number;
-  /** What is expected of a file that has no recorded time. */
+  /** The expected duration of a file that has no recorded time. */
   readonly usualSeconds: number;
 };
 
@@ -26,27 +27,30 @@ export const TIERS: Readonly<Record<Tier, TierMode>> = {
   machine: { warm: false, jobs: 1, deadlineMs: 120 * MINUTE_MS, usualSeconds: 1200 },
 };
 
-/** The tests of the product's main job: with real containers, and for a machine without the rights. */
+/**
+ * The tests of the product's main job. `lab` uses real containers. `sandbox` simulates them, for a
+ * machine without the rights to run a lab.
+ */
 export const MAIN_JOB = {
   lab: 'test/e2e/core.test.ts',
   sandbox: 'test/sandbox/core.slow.test.ts',
 } as const;
 
-/** The labs that every run with `--minutes` has. */
+/** The end-to-end files that every run with `--minutes` includes. */
 export const FIXED_LABS: readonly string[] = [
   'test/e2e/reference-site.test.ts',
   'test/e2e/upgrade-last-release.test.ts',
   MAIN_JOB.lab,
 ];
 
-/** The slow files that every run with `--minutes` has. */
+/** The slow files that every run with `--minutes` includes. */
 export const FIXED_SLOW_FILES: readonly string[] = [
   'test/agents/node/network/wireguard/nat/path-finder.slow.test.ts',
   'test/diagnostics/why/situations/around-pods.slow.test.ts',
   MAIN_JOB.sandbox,
 ];
 
-/** They need a further root of Debian, which takes minutes to make. */
+/** These files need an additional Debian root file system, which takes minutes to build. */
 const RPM_LABS = ['test/e2e/release.test.ts', 'test/e2e/rpm-guard.test.ts'];
 
 /** The tier of a test file, by its path from the repository's root. */
@@ -67,7 +71,7 @@ export function runsAnywhere(file: string): boolean {
   return tierOf(file) === 'unit' || file === MAIN_JOB.sandbox;
 }
 
-/** Whether a run with `--minutes` has the file always, if its time allows, or never. */
+/** Whether a run with `--minutes` includes the file always, only if time allows, or never. */
 export function presenceOf(file: string): 'always' | 'in-turn' | 'only-all' {
   const tier = tierOf(file);
   if (tier === 'machine' || needsStockPrograms(file) || RPM_LABS.includes(file)) return 'only-all';

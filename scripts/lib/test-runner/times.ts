@@ -6,7 +6,7 @@ import { TIERS, tierOf } from './tiers.ts';
 
 export const TIMES_FILE = 'test/times.tsv';
 
-/** The many unit files below this are not worth a line. */
+/** Unit test files that take fewer seconds than this are not recorded. */
 const UNIT_SECONDS_MIN = 3;
 
 export class Times {
@@ -16,7 +16,9 @@ export class Times {
     this.recorded = recorded;
   }
 
-  /** Throws, naming the line, if the file of the repository at `root` is damaged. */
+  /**
+   * Reads TIMES_FILE of the repository at `root`. Throws, naming the line, if the file is damaged.
+   */
   static async read(root: string): Promise<Times> {
     const lines = (await readFile(join(root, TIMES_FILE), 'utf8')).split('\n');
     const recorded = new Map<string, number>();
@@ -36,12 +38,12 @@ export class Times {
     return this.recorded.get(file) ?? TIERS[tierOf(file)].usualSeconds;
   }
 
-  /** So that no long file runs alone at the end. */
+  /** Sorts the longest files first, so that no long file is left running alone at the end. */
   longestFirst(files: readonly string[]): string[] {
     return files.toSorted((a, b) => this.of(b) - this.of(a));
   }
 
-  /** Writes the times of `files`: those that were `measured`, and the recorded ones of the others. */
+  /** Writes the times of `files`. A file that is not in `measured` keeps its recorded time. */
   async save(
     root: string,
     files: readonly string[],

@@ -1,11 +1,11 @@
-/** Which test files a change can touch: by the table of folders, and by what they import. */
+/** Finds the test files that a change can affect, from the table in folders.ts and from imports. */
 
 import { readFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { importsIn, sources } from '../layering.ts';
 import { FOLDERS } from './folders.ts';
 
-/** For each module, those that import it. Paths are from the repository's root. */
+/** Maps each module to the modules that import it. Paths are relative to the repository's root. */
 export type Importers = ReadonlyMap<string, readonly string[]>;
 
 /** Reads the imports of the repository at `root`. */
@@ -27,8 +27,9 @@ export async function readImporters(root: string): Promise<Importers> {
 }
 
 /**
- * Those of `files` that the `changed` paths can touch. Each comes with the number of files that the
- * most specific of these changes touches: the smaller, the likelier the file is to find a fault.
+ * Returns the test files in `files` that the `changed` paths can affect, each with a rank. The rank
+ * is the number of test files affected by the most specific change that affects this file. A file
+ * with a lower rank is more likely to find a bug.
  */
 export function touchedBy(
   changed: readonly string[],
@@ -46,7 +47,10 @@ export function touchedBy(
   return touched;
 }
 
-/** `path` and all that import it, at any depth. A data file is taken to be read by its neighbours. */
+/**
+ * Returns `path` and all modules that import it, directly or not. A data file is assumed to be read
+ * by the modules in its folder.
+ */
 function importersOf(path: string, importers: Importers): ReadonlySet<string> {
   const isData = !importers.has(path) && !path.endsWith('.ts');
   const neighbours = importers.keys().filter((file) => dirname(file) === dirname(path));

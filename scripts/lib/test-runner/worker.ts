@@ -1,6 +1,7 @@
 /**
- * A warm process: imports one test file after another, as the runner sends their paths, and keeps the modules that
- * they load. A file ends as a process of its own would, when the event loop is empty.
+ * A warm process: imports one test file after another, as the runner sends their paths, so that the
+ * modules they load stay loaded. A file is finished when the event loop is empty, just as it would
+ * be in its own process.
  */
 
 import { registerHooks } from 'node:module';
@@ -8,9 +9,15 @@ import { pathToFileURL } from 'node:url';
 import { changesSince, countHandles, snapshotGlobals } from './leaks.ts';
 import { END_MARK, type FileEnd } from './test-process.ts';
 
-/** tap keeps every test with its closures, and a large heap makes the collector's pauses long. */
+/**
+ * The process is not reused once its heap exceeds this size. tap keeps every test with its
+ * closures, and a large heap makes garbage collection pauses long.
+ */
 const HEAP_BYTES_MAX = 400 * 2 ** 20;
-/** After so long, a file whose tests are over is told which handles keep it from ending. */
+/**
+ * If a file has not ended this long after its last test, the handles that are still open are
+ * printed.
+ */
 const LINGER_MS = 2_000;
 
 /** Resolves imports of the package `name` to a module of the given source. */
@@ -22,12 +29,14 @@ function replacePackage(name: string, source: string): void {
   });
 }
 
-// tap hooks the creation and collection of every promise to tell which test an uncaught error belongs to.
-// Here such an error ends the process with its stack, and so fails the file.
+// tap hooks the creation and collection of every promise, to tell which test an uncaught error
+// belongs to. Disable those hooks: here such an error ends the process with its stack trace, and so
+// fails the file.
 replacePackage('async-hook-domain', 'export class Domain { destroy() {} }');
 const tap = await import('tap');
 tap.default.setTimeout(0);
-// tap has one root test a process; `import t from 'tap'` gets the root of the current file instead.
+// tap has one root test per process. Replace the module, so that `import t from 'tap'` gets a
+// separate root test for each file.
 replacePackage(
   'tap',
   'let t; export { t as default }; export const setRoot = (to) => { t = to; };',
@@ -64,11 +73,12 @@ async function runFile(file: string): Promise<void> {
     code: passed && changes.length === 0 ? 0 : 1,
     reusable: countHandles() <= handles && process.memoryUsage().heapUsed < HEAP_BYTES_MAX,
   };
-  // The channel to the runner holds the event loop only while it has a listener.
+  // The IPC channel to the runner keeps the event loop alive only while it has a listener. So the
+  // listener is added only between files.
   process.once('message', runFile);
   process.stdout.write(`${END_MARK}${JSON.stringify(end)}\n`);
 }
 
-// A module that finds `process.send` takes itself for a forked child and waits for messages.
+// A module that sees `process.send` assumes that it is a forked child, and waits for messages.
 delete process.send;
 process.once('message', runFile);
