@@ -130,7 +130,8 @@ function paths.readings(path)
 end
 
 -- Returns the rest of `path`, in its original spelling, after the leading segments whose normal
--- form is `prefix`. Returns nil if the path does not begin with such segments, or contains `..`.
+-- form is `prefix`. Returns nil if the path does not begin with such segments, or if a server could
+-- find a `..` segment in it.
 function paths.behind(path, prefix)
   local at = 1
   for _ in prefix:gmatch("/[^/]") do at = path:match("^/+[^/]*()", at) or at end

@@ -1,8 +1,8 @@
 -- Screens a request with an unusual path or header name, before HAProxy looks up its route.
 --
 -- Rules match the normal form of a path, but the backend gets the path as it was sent. So the
--- backend may interpret it as a path that belongs to another rule, and bypass that rule's access
--- checks. Examples are `/admin%2Fusers` and `/admin/../docs`.
+-- backend may interpret it as a path that belongs to another rule, which would let the client
+-- bypass that rule's access checks. Examples are `/admin%2Fusers` and `/admin/../docs`.
 
 local match = require("match")
 local paths = require("paths")
@@ -70,8 +70,8 @@ local function is_stricter(other, rule)
 end
 
 -- Judges the risk of forwarding `path` to the backend of `rule`. Returns "guarded" if the backend
--- might interpret it as a path of a stricter rule, "elsewhere" if `..` might lead to a path that is
--- not routed to this backend, and nil if there is no risk.
+-- might interpret it as a path of a stricter rule, or if `paths.readings` rejects it. Returns
+-- "elsewhere" if `..` might lead to a path that is not routed to this backend, and otherwise nil.
 local function risk_of(request, rule, path)
   local readings = paths.readings(path)
   if not readings then return "guarded" end
