@@ -20,8 +20,8 @@ export type SampleOptions = {
   /** Default 1. */
   readonly seed?: number;
   /**
-   * The sizes of the smallest and the largest definition as JSON text, accurate to 10%. Default 2
-   * kB and 700 kB.
+   * The sizes of the smallest and the largest definition as JSON text, accurate to 10%.
+   * Default 2 kB and 700 kB.
    */
   readonly bytesMin?: number;
   readonly bytesMax?: number;

@@ -1,6 +1,7 @@
 /**
  * Finds exported functions, classes and constants that no file imports. An import by a test counts
- * as a use. Exported types are not checked.
+ * as a use. Types are not checked, because a type may be exported only so that callers
+ * can name it.
  */
 
 import { readFile } from 'node:fs/promises';

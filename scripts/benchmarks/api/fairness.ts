@@ -12,7 +12,8 @@ import { startBenchLab } from '../common/lab.ts';
 import { median, type Row } from '../common/report.ts';
 
 /**
- * The flood's connections. Each has a request in flight, which is more than its queues can hold.
+ * The connections of the flooding user, each with one request in flight. Together that is more
+ * requests than the server's queues for that user can hold.
  */
 const CONNECTIONS = 500;
 const PER_SECOND = 200;

@@ -75,7 +75,7 @@ export async function benchWatches(lab: BenchLab, watches = WATCHES): Promise<Ro
 }
 
 /**
- * Opens watches of all ConfigMaps from `revision` over one HTTP/2 connection, as a Go client does.
+ * Opens watches of all ConfigMaps after `revision` over one HTTP/2 connection, as a Go client does.
  * `onData` gets the index of the watch. The protocol is written by hand, so that thousands of
  * watches cost the client little.
  */
@@ -119,7 +119,7 @@ const watchPath = (revision: string) =>
   `${CONFIG_MAPS}?watch=1&allowWatchBookmarks=true&resourceVersion=${revision}`;
 
 /**
- * Opens a watch of all ConfigMaps from `revision`. The request is written by hand, so that
+ * Opens a watch of all ConfigMaps after `revision`. The request is written by hand, so that
  * thousands of watches cost the client little.
  */
 export function openWatch(

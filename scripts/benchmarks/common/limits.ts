@@ -37,7 +37,10 @@ export function atMost(what: string, value: number, limit: number, unit: string)
   return { what, measured, goal: `limit: ${limit} ${unit}`, isMissed: !(value <= limit) };
 }
 
-/** The row for the longest event loop stall of a lab's nodes since the lab started, in CPU time. */
+/**
+ * The row for the longest event loop stall that the code of a lab's nodes has caused since the lab
+ * started, in CPU time.
+ */
 export async function stallRow(lab: string, during: string): Promise<Row> {
   const stalls = (await longStalls(lab, 0)).map((line) => JSON.parse(line) as StallFacts);
   return longestStallRow(stalls, during);

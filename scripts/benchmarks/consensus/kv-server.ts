@@ -1,7 +1,7 @@
 /**
  * Serves Skein's store through etcd's KV interface. It works only with the client in kv-client.ts,
  * because it recognizes a call by the exact bytes of its headers. This is not part of the product,
- * whose only interface is the Kubernetes API.
+ * which serves its store through the Kubernetes API.
  */
 
 import { createServer, type Server, type Socket } from 'node:net';

@@ -25,12 +25,14 @@ type Costs = readonly (readonly number[])[];
 
 const LAB = 'benchday';
 /**
- * The wait before measuring. A node runs its last garbage collection for startup after about 40 s.
+ * The wait before measuring. A node collects the last of its startup garbage about 40 s after it
+ * has started.
  */
 const SETTLE_MS = { full: 45_000, quick: 5000 };
 const IDLE_MS = { full: 15_000, quick: 5000 };
 /**
- * The wait for work that continues after a task's result, such as Events and garbage collection.
+ * The wait for work that continues after a task's result, such as writing Events and the garbage
+ * collector's deletion of dependent objects.
  */
 const TAIL_MS = 2000;
 

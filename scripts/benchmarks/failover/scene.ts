@@ -27,7 +27,7 @@ export const CONFIG_MAPS = '/api/v1/namespaces/default/configmaps';
 const PACE_MS = 10;
 /** The most probes in flight. No new probe starts while this many are pending. */
 const OPEN_MAX = 64;
-/** A measurement ends when this many probes that started after the fault have succeeded. */
+/** A measurement ends after this many successes of probes that started after `fault` resolved. */
 const SUCCESSES = 10;
 
 /** Waits until all hosts follow one leader. */

@@ -161,7 +161,8 @@ export async function* benchHostsAndLinks(scene: Scene): AsyncGenerator<Row> {
   const { leader } = await rolesOf(cluster);
   const write = writeProbe(client, leader);
   for (const host of cluster.hosts) await cluster.isolate(host);
-  // Wait first. A write that the leader still accepts is not refused: its outcome is unknown.
+  // Until the isolated leader steps down, it still accepts writes. Such a write would end with an
+  // unknown outcome instead of the refusal that is measured here.
   await waitUntil('the leader to step down', async () => {
     const status = await cluster.status(leader);
     return status !== undefined && status.leader === undefined;

@@ -23,8 +23,8 @@ const ENDPOINTS = 10;
 const SERVICES = '/api/v1/namespaces/default/services';
 const SLICES = '/apis/discovery.k8s.io/v1/namespaces/default/endpointslices';
 /**
- * A change adds an endpoint in 10.<number>.0.0/16. The second octet tells measured changes from
- * warm-up changes.
+ * A change adds an endpoint in 10.<number>.0.0/16, and the monitors recognize the change by that
+ * address. Measured changes and warm-up changes each have their own number.
  */
 const [MEASURED, WARM_UP] = [200, 201];
 

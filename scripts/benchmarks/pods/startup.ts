@@ -3,7 +3,7 @@
  * - the start of a single pod, by phase;
  * - the start of 30 and 100 replicas, beside the same work with only Docker and the CNI plugins;
  * - the deletion of those replicas;
- * - the CPU use of a full node while it is idle;
+ * - the CPU use of the Skein process on a node that is full of idle pods;
  * - the time until its pods are back after a power cut.
  */
 

@@ -55,7 +55,7 @@ const LAB = 'benchscale';
 const REAL_WORKER = 'node4';
 /** Room for 2,048 nodes. */
 const FLAGS = ['--cluster-cidr=10.240.0.0/13'];
-/** `settleMs` lets a node finish its last garbage collection for startup, after about 40 s. */
+/** `settleMs` lets a node collect the last of its startup garbage, about 40 s after its start. */
 const PACES = {
   full: { settleMs: 45_000, idleMs: 30_000, deaths: 5 },
   quick: { settleMs: 3000, idleMs: 10_000, deaths: 1 },
@@ -151,9 +151,10 @@ async function measure(
   };
   await timed('first pods', () => run(client, few, 0));
   const zone = await step('zone', () => measureZoneLoss(stage, few));
-  // Only these steps use the client that retries. Only the largest size overloads the replicas, and
-  // there these steps take over a minute, so a gap in a watch adds little. It would distort the
-  // short times above.
+  // The next two steps use `patient`, whose retries can leave a gap in a watch. Only the largest
+  // size overloads the replicas, and there these steps take over a minute, so a gap adds little to
+  // their times. The steps above do not use `patient`, because a gap would distort their short
+  // times.
   const back = await step('power cut', () => measurePowerCut({ ...stage, client: patient }, few));
   const running = await timed('all pods', () => run(patient, pods, few));
   const after = await step("a worker's memory", () => residentMib(workerPid));

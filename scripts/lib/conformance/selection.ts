@@ -20,8 +20,8 @@ const LABEL_FILTERS: Readonly<Record<Group, string>> = {
 };
 
 /**
- * Patterns for the names of non-conformance specs that cannot run in a lab. A spec that can run,
- * and that Skein fails, belongs in `known.ts` instead.
+ * Patterns for the names of specs in the group `further` that cannot run in a lab. A spec that can
+ * run, and that Skein fails, belongs in `known.ts` instead.
  */
 const LEFT_OUT: readonly string[] = [
   // These dial the internet, a cloud's API or a cloud's disks.

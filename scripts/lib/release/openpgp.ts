@@ -19,8 +19,8 @@ export class OpenPgpKey {
   }
 
   /**
-   * Rejects unless `id` names exactly one secret key, whose primary key is an RSA signing key. RHEL
-   * 9 needs RSA.
+   * Rejects unless `id` names exactly one secret key, whose primary key is an RSA signing key.
+   * RHEL 9 needs RSA to verify an rpm.
    */
   static async find(id: string): Promise<OpenPgpKey> {
     const listed = await gpg('--with-colons', '--list-secret-keys', '--', id);

@@ -25,8 +25,8 @@ const MARGIN = 1.2;
  * 2. Files that the changes can affect and that have not yet run with the current sources.
  * 3. Files that have not run for the longest time.
  *
- * Ties are broken by a hash of the sources. So a new checkout, which has no results, gets a
- * different order for each version of the sources.
+ * Ties are broken by a hash of the sources and the file's path. So a new checkout, which has no
+ * results, gets a different order for each version of the sources.
  */
 export function inTurnOrder(files: readonly string[], facts: TurnFacts): string[] {
   const { touched, results, sources } = facts;
