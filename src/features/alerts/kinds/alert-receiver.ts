@@ -51,9 +51,15 @@ const HTTP_URL = checked(
 
 const SPEC = checked(
   object({
-    'site!': about('The label site of every alert; unique among your clusters.', NAME),
+    'site!': about(
+      'The value of the label "site" on every alert, which tells the receiver which cluster sent the alert. Use a different value in each of your clusters.',
+      NAME,
+    ),
     labels: checked(
-      about('Further labels of every alert.', map(text(1, 128), 10)),
+      about(
+        'Additional labels that Skein puts on every alert for this receiver.',
+        map(text(1, 128), 10),
+      ),
       rule(
         'a name has at most 63 letters, digits and underscores, and no digit first',
         "self.all(key, key.matches('^[a-zA-Z_][a-zA-Z0-9_]{0,62}$'))",
@@ -64,28 +70,31 @@ const SPEC = checked(
       ),
     ),
     type: about(
-      "Webhook gets what Alertmanager sends; Alertmanager is that server's API.",
+      "The format in which alerts are sent. Webhook posts them in the format of Alertmanager's webhook notifications. Alertmanager posts them to the API of an Alertmanager server.",
       orElse('Webhook', choice('Webhook', 'Alertmanager')),
     ),
-    url: about('Where alerts are sent.', HTTP_URL),
+    url: about(
+      "The URL to which alerts are sent. For the type Alertmanager, give the server's base URL. Set either url or secretRef.",
+      HTTP_URL,
+    ),
     heartbeatUrl: about(
-      'Where the heartbeat is sent, as to a webhook. Default: with the alerts.',
+      'A separate URL for the heartbeat, the periodic alert Watchdog that shows that the cluster can send alerts. This URL always gets the webhook format. Default: the heartbeat goes to the same URL as the other alerts.',
       HTTP_URL,
     ),
     secretRef: about(
-      'A Secret with url, and optionally heartbeatUrl, token, username, password and ca.crt.',
+      "The Secret with the receiver's URL and credentials, used instead of spec.url. It needs the key url, and may have the keys heartbeatUrl, token, username, password and ca.crt.",
       object({ 'namespace!': NAME, 'name!': NAME }),
     ),
     minSeverity: about(
-      'Lesser problems are not sent.',
+      'The lowest severity for which alerts are sent. The order is warning, error, critical.',
       orElse('warning', choice(...ALERT_SEVERITIES)),
     ),
     holdSeconds: about(
-      'How long a problem, or its absence, lasts before that is sent.',
+      'How many seconds a problem must last before its alert is sent, and how many seconds the problem must be gone before the alert is reported as resolved.',
       orElse(120, SECONDS),
     ),
     heartbeatSeconds: about(
-      'The interval of the alert Watchdog; 0 turns it off.',
+      'The seconds between two heartbeats. The heartbeat is the alert Watchdog, which shows that the cluster can send alerts. 0 turns the heartbeat off.',
       orElse(300, SECONDS),
     ),
   }),
@@ -103,7 +112,10 @@ const SPEC = checked(
   ),
 );
 
-const STATE = about('Of its start.', choice('Pending', 'Unsent', 'Sent'));
+const STATE = about(
+  'Whether the notification that this alert began has been sent. Pending: the problem has not yet lasted for spec.holdSeconds. Unsent: the notification is due. Sent: the receiver has accepted it.',
+  choice('Pending', 'Unsent', 'Sent'),
+);
 
 /** An alert, which its labels identify. It is removed once its end has been sent. */
 const ALERT = object({
@@ -120,15 +132,24 @@ const ALERT_GROUP = object({
   'labels!': map(text()),
   'state!': STATE,
   // Spaces separate the parts of a line.
-  'members!': about('A line for each: name, start and any end.', text()),
+  'members!': about(
+    'The alerts of this group, one on each line: the name of the Site or Node, the time at which the alert began and, if it has ended, the time of its end.',
+    text(),
+  ),
 });
 
 const STATUS = object({
-  firing: about('Problems that have outlasted the hold time.', integer()),
-  queued: about('Alerts whose start or end has yet to be sent.', integer()),
+  firing: about(
+    'The number of alerts whose problem has lasted for spec.holdSeconds and has not ended.',
+    integer(),
+  ),
+  queued: about(
+    'The number of alerts for which a notification that they began or ended has yet to be sent.',
+    integer(),
+  ),
   alerts: v.array(ALERT),
   furtherAlerts: about(
-    'The alerts of Sites and Nodes for which alerts has no room.',
+    "The alerts about Sites and Nodes beyond the 40 that status.alerts lists in full. To save space, alerts that differ only in the object's name and their times form one group.",
     v.array(ALERT_GROUP),
   ),
   conditions: CONDITIONS,
@@ -137,10 +158,13 @@ const STATUS = object({
 export const ALERT_RECEIVERS = declareCustomKind({
   name: 'alertreceivers.skein.io',
   kind: 'AlertReceiver',
-  schema: rootSchema("A server that is told of the cluster's problems.", {
-    'spec!': SPEC,
-    status: STATUS,
-  }),
+  schema: rootSchema(
+    "A webhook or Alertmanager server to which Skein sends alerts about the cluster's problems.",
+    {
+      'spec!': SPEC,
+      status: STATUS,
+    },
+  ),
   columns: [
     { name: 'Type', type: 'string', jsonPath: '.spec.type' },
     HEALTHY_COLUMN,
