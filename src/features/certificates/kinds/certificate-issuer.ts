@@ -29,7 +29,7 @@ declare module '../../../resources/declared/kind.ts' {
 
 const ACME = object({
   'server!': about(
-    "The URL of the directory. Naming it accepts the server's terms of service.",
+    "The URL of the ACME server's directory. By setting this field you accept the server's terms of service.",
     checked(
       text(1, 2048),
       rule(
@@ -38,9 +38,12 @@ const ACME = object({
       ),
     ),
   ),
-  email: about("The account's contact.", text(3, 254, '^[^\\s@,:]+@[^\\s@,]+$')),
+  email: about(
+    'The email address that is registered as the contact of the ACME account.',
+    text(3, 254, '^[^\\s@,:]+@[^\\s@,]+$'),
+  ),
   caBundle: about(
-    "The CAs of the server's own certificate. Default: the machine's.",
+    "The CA certificates, in PEM, with which Skein verifies the ACME server's own TLS certificate. Default: the CAs that the machine trusts.",
     checked(
       text(1, 30_000),
       rule(
@@ -51,23 +54,26 @@ const ACME = object({
   ),
   externalAccountBinding: object({
     'keyID!': text(1, 1024),
-    'secretName!': about('A Secret in kube-system with the key hmac-key.', DNS_NAME),
+    'secretName!': about(
+      'The name of a Secret in kube-system whose key hmac-key holds the HMAC key for the external account binding, in base64 as the CA has issued it.',
+      DNS_NAME,
+    ),
   }),
   dns01: about(
-    'Proves the hosts of some zones by DNS updates (RFC 2136), as wildcards need it.',
+    'Enables DNS-01 challenges, which wildcard certificates need. Skein publishes TXT records by dynamic DNS updates (RFC 2136) for hosts in the zones that the Secret lists. Other hosts still use HTTP-01.',
     object({
       'secretName!': about(
-        'A Secret in kube-system with the keys server, zones, tsig-key-name and tsig-secret.',
+        'The name of a Secret in kube-system that describes the DNS server to update. It needs the keys server, zones, tsig-key-name and tsig-secret.',
         DNS_NAME,
       ),
       propagationSeconds: about(
-        'The time that a record takes to reach all secondary servers.',
+        "How many seconds Skein waits after publishing a challenge's TXT record, so that the record can reach all secondary DNS servers.",
         orElse(60, int32(0, 3600)),
       ),
     }),
   ),
   weeklyCertificatesPerNamespace: about(
-    'The limit on new certificates. Renewals do not count.',
+    'How many new certificates each namespace may order from this issuer in a week. Renewals do not count.',
     orElse(20, int32(1, 100_000)),
   ),
 });
@@ -76,14 +82,17 @@ const SPEC = checked(
   object({
     acme: about('Gets certificates from an ACME server.', ACME),
     clusterCA: about(
-      'Signs certificates with a CA that the cluster makes for this issuer.',
+      'Set this to {} to sign certificates with a CA that the cluster creates for this issuer, instead of using an ACME server. It requires spec.domains.',
       annotated({ type: 'object' }, v.unknown()),
     ),
     domains: about(
-      'It issues only for these names and those below them. Default: for all.',
+      'The DNS domains for which this issuer issues certificates, including their subdomains. Required with clusterCA. Default: all domains.',
       list(DNS_NAME, 100, 1),
     ),
-    namespaces: about('It issues only to these. Default: to all.', list(DNS_NAME, 1000, 1)),
+    namespaces: about(
+      'The namespaces that may get certificates from this issuer. Default: all namespaces.',
+      list(DNS_NAME, 1000, 1),
+    ),
   }),
   rule('set either acme or clusterCA', 'has(self.acme) != has(self.clusterCA)'),
   rule(
@@ -94,11 +103,17 @@ const SPEC = checked(
 
 const STATUS = object({
   ...PROGRESS,
-  caCertificate: about('What clients have to trust, in PEM.', text()),
+  caCertificate: about(
+    "For an issuer with clusterCA: the CA's certificate in PEM. Clients must trust it to accept the certificates of this issuer.",
+    text(),
+  ),
   account: about('The URL of the ACME account.', text()),
-  settingsDigest: about('Of the settings that the account and the pause are about.', text()),
+  settingsDigest: about(
+    'A digest of the ACME settings and the account key. When it changes, Skein registers the account again and ends any wait in status.pause.',
+    text(),
+  ),
   budgets: about(
-    'By namespace: how many of its weekly certificates were spent at some time.',
+    'How much of spec.acme.weeklyCertificatesPerNamespace each namespace has used: the count "spent", as of the time "since". The count falls steadily, by the whole limit in a week.',
     map(object({ 'spent!': int32(0), 'since!': TIME })),
   ),
 });
@@ -107,7 +122,7 @@ export const CERTIFICATE_ISSUERS = declareCustomKind({
   name: 'certificateissuers.skein.io',
   kind: 'CertificateIssuer',
   schema: rootSchema(
-    'A source of certificates. The one named default serves the annotation kubernetes.io/tls-acme.',
+    'A source of TLS certificates for Ingresses and Gateways: an ACME server, or a CA of the cluster. The issuer named "default" is used for objects with the annotation kubernetes.io/tls-acme.',
     { 'spec!': SPEC, status: STATUS },
   ),
   columns: [

@@ -19,9 +19,12 @@ export const NOTE = { 'reason!': text(), 'message!': text() };
 /** The status fields that CertificateIssuer and TLSCertificate share. */
 export const PROGRESS = {
   conditions: CONDITIONS,
-  errors: about('The attempts in a row that have failed.', int32(0)),
+  errors: about(
+    'The number of consecutive attempts that have ended in an error. The delay before the next attempt grows with this number.',
+    int32(0),
+  ),
   pause: about(
-    'The server is asked nothing in this time.',
+    'A period in which Skein waits before its next request to the ACME server, and the reason for the wait.',
     object({ 'since!': TIME, 'until!': TIME, ...NOTE }),
   ),
 };

@@ -23,7 +23,10 @@ const HOSTS = list(text(1, 253), HOSTS_MAX);
 
 const SPEC = object({
   'issuer!': text(),
-  'hosts!': about('Those asked for that are permitted.', HOSTS),
+  'hosts!': about(
+    'The host names for the certificate. These are the hosts that Ingresses and Gateways request for the Secret, without any that Skein has refused.',
+    HOSTS,
+  ),
 });
 
 /** The TXT record of a DNS-01 challenge. For a wildcard, `host` is the name without `*.`. */
@@ -32,28 +35,43 @@ const RECORD = object({ 'host!': DNS_NAME, 'value!': text(1, 64) });
 const ORDER = object({
   'url!': text(),
   'startedAt!': TIME,
-  records: about('Its TXT records.', list(RECORD, HOSTS_MAX)),
-  isPublished: about('The primary DNS server has the records.', flag),
+  records: about(
+    'The TXT records for the DNS-01 challenges of this ACME order.',
+    list(RECORD, HOSTS_MAX),
+  ),
+  isPublished: about(
+    'Whether the TXT records of this ACME order have been written to the primary DNS server.',
+    flag,
+  ),
 });
 
 const STATUS = object({
   ...PROGRESS,
   notAfter: TIME,
   renewAt: TIME,
-  certificateDigest: about('Of the certificate in the Secret.', text()),
+  certificateDigest: about('A digest of the certificate that is now in the TLS Secret.', text()),
   requestDigest: about(
-    'Of the hosts and the server that the order and the pause are about.',
+    "A digest of the requested hosts and of the issuer's server and account. When it changes, Skein drops the ACME order in progress and forgets earlier failures.",
     text(),
   ),
-  isCounted: about("Further orders take nothing from the namespace's budget.", flag),
+  isCounted: about(
+    "Whether this certificate has already been counted against the namespace's weekly limit of new certificates. If true, retries and renewals are not counted again.",
+    flag,
+  ),
   // The core reads this field, in agents/common/routing/issuance/challenge-answers.ts.
   http01: about(
-    'The proxies answer challenges for these hosts.',
+    "The hosts for which the ingress proxies answer HTTP-01 challenges, and the thumbprint of the ACME account's key, which is part of each answer.",
     object({ 'thumbprint!': text(43, 43, '^[-_A-Za-z0-9]+$'), 'hosts!': HOSTS }),
   ),
-  order: about('The order in flight.', ORDER),
-  failedOrders: about('Since the last certificate.', int32(0)),
-  lastFailure: about('Why the last of these failed.', object(NOTE)),
+  order: about('The order for a certificate that is in progress at the ACME server.', ORDER),
+  failedOrders: about(
+    'The number of ACME orders that have failed since a certificate was last issued.',
+    int32(0),
+  ),
+  lastFailure: about(
+    'The reason and message of the latest failed ACME order. Cleared once a certificate is issued.',
+    object(NOTE),
+  ),
 });
 
 export const TLS_CERTIFICATES = declareCustomKind({
@@ -61,7 +79,7 @@ export const TLS_CERTIFICATES = declareCustomKind({
   kind: 'TLSCertificate',
   scope: 'Namespaced',
   schema: rootSchema(
-    'The state of the Secret of this name. Skein keeps it while an Ingress or Gateway asks for that Secret.',
+    'Shows how the certificate in the TLS Secret of the same name is issued and renewed. Skein creates this object, and keeps it while an Ingress or Gateway requests a certificate for that Secret.',
     { 'spec!': SPEC, status: STATUS },
   ),
   columns: [
