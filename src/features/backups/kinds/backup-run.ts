@@ -35,8 +35,14 @@ declare module '../../../resources/declared/kind.ts' {
 
 const SPEC = checked(
   object({
-    'schedule!': about('The name of the BackupSchedule.', text(1, 253)),
-    verify: about('Whether it ends with a trial restore. Default: if one is due.', flag),
+    'schedule!': about(
+      'The name of the BackupSchedule whose repository and settings this run uses.',
+      text(1, 253),
+    ),
+    verify: about(
+      "Whether this run ends with a trial restore, which reads the backup back to check that it is intact. Default: only if the BackupSchedule's verifyEvery makes a trial due. Suspected damage forces a trial even if this is false.",
+      flag,
+    ),
   }),
   rule('is immutable; create another BackupRun', 'self == oldSelf'),
 );
@@ -55,8 +61,14 @@ const STEP = object({
     'Prune',
   ),
   // `<namespace>/<name>` of a claim or pod, or the id of an image.
-  subject: about('A claim, a pod or an image.', text()),
-  group: about('The steps of a group share hooks.', integer()),
+  subject: about(
+    'What this step acts on: a PersistentVolumeClaim or a pod as namespace/name, or the id of an image.',
+    text(),
+  ),
+  group: about(
+    'The number of the group that this step belongs to. PersistentVolumeClaims that are used by the same pods with backup hooks form a group, and are saved between the same pre and post hooks.',
+    integer(),
+  ),
   // The PersistentVolume of a claim.
   volume: text(),
   // An image's names, and the replicas that have it.
@@ -69,7 +81,7 @@ const STEP = object({
   failures: integer(),
   round: integer(),
   message: text(),
-  saved: about('The restic snapshot that it wrote.', PART),
+  saved: about('The restic snapshot that this step wrote, and the size of its contents.', PART),
 });
 
 const STATUS = object({
@@ -78,7 +90,10 @@ const STATUS = object({
   'phase!': choice('Running', 'Completed', 'PartiallyFailed', 'Failed'),
   'startTime!': time,
   completionTime: time,
-  repository: about("A digest of the schedule's repository.", text()),
+  repository: about(
+    'A digest of the location of the repository to which this run writes. The run fails if its BackupSchedule changes to another repository.',
+    text(),
+  ),
   'steps!': list(STEP),
   conditions: CONDITIONS,
 });
@@ -87,7 +102,7 @@ export const BACKUP_RUNS = declareCustomKind({
   name: 'backupruns.skein.io',
   kind: 'BackupRun',
   schema: rootSchema(
-    'One run of a BackupSchedule. Deleting it ends the run, and deletes no backup.',
+    'One run of a BackupSchedule. Create a BackupRun to start a backup by hand. Deleting it stops the run, but deletes nothing in the repository.',
     { 'spec!': SPEC, status: STATUS },
   ),
   columns: [

@@ -37,16 +37,19 @@ const name = text(1, 253);
 const kept = int32(1, 500);
 
 const VOLUMES = object({
-  namespaces: about('Default: all. An empty list selects no claim.', list(name, 1000)),
+  namespaces: about(
+    'The namespaces whose PersistentVolumeClaims are backed up. Default: all namespaces. An empty list selects no claim.',
+    list(name, 1000),
+  ),
   selector: about(
-    'Selects claims by their labels. Default: all.',
+    'Selects the PersistentVolumeClaims to back up by their labels. Default: all claims.',
     object({
       matchLabels: map(text()),
       matchExpressions: list(object({ 'key!': text(), 'operator!': text(), values: list(text()) })),
     }),
   ),
   snapshots: about(
-    'Read volumes from a temporary snapshot, or from a copy for which their pods freeze briefly.',
+    'Whether volumes are read from a temporary snapshot or copy, so that each backup shows one instant. To finish the copy of a local volume, its pods are frozen for up to 10 seconds. If false, the live files are read.',
     orElse(true, flag),
   ),
 });
@@ -57,36 +60,72 @@ const RETENTION = annotated(
 );
 
 const SPEC = object({
-  'schedule!': about('When runs start, as in a CronJob. The first starts at once.', text(1, 256)),
-  timeZone: about('The zone of the schedule and the retention. Default: UTC.', name),
-  suspend: about('Start no scheduled runs.', flag),
-  'repository!': about('The restic repository. The first run creates it.', REPOSITORY),
-  volumes: about('The claims whose files are saved.', orElse({}, VOLUMES)),
-  images: about('Save the loaded images.', orElse(true, flag)),
+  'schedule!': about(
+    'When backups start, in the cron syntax of a CronJob. The first backup starts as soon as the BackupSchedule is created.',
+    text(1, 256),
+  ),
+  timeZone: about(
+    'The time zone, such as Europe/Berlin, for spec.schedule and for the periods of spec.retention. Default: UTC.',
+    name,
+  ),
+  suspend: about('If true, no scheduled backups start.', flag),
+  'repository!': about(
+    'The restic repository in which the backups are stored. The first backup creates the repository.',
+    REPOSITORY,
+  ),
+  volumes: about(
+    'Selects the PersistentVolumeClaims whose files are backed up, and says how they are read. Default: all claims.',
+    orElse({}, VOLUMES),
+  ),
+  images: about(
+    'Whether backups include the container images that were loaded into Skein (pinned images).',
+    orElse(true, flag),
+  ),
   retention: about(
-    'Keep the last runs, and the last one of so many hours, days, weeks, months and years.',
+    'Which backups are kept. "last" is the number of newest backups to keep. Each other field keeps one backup for each of that many periods: daily: 7 keeps the last backup of each of the last 7 days that have one.',
     orElse({ last: 3, daily: 7, weekly: 4 }, RETENTION),
   ),
   bytesPerSecond: about(
-    'Limits uploads and downloads, such as 500Ki. Default: no limit.',
+    'The limit on uploads to and downloads from the repository, in bytes per second, such as 500Ki. Default: no limit.',
     intOrString,
   ),
   timeout: about(
-    'The longest time for one step, and after which a run is overdue.',
+    'The time limit for each step of a backup, such as saving one volume. The BackupSchedule also becomes unhealthy if no complete backup has been made this long after one was due.',
     orElse('12h', text()),
   ),
-  verifyEvery: about('The time between trial restores; 0s for none.', orElse('168h', text())),
+  verifyEvery: about(
+    'The time between trial restores, which read a backup back to check that it is intact. 0s turns the periodic trials off.',
+    orElse('168h', text()),
+  ),
 });
 
 const STATUS = object({
   lastScheduleTime: time,
-  lastSuccessfulTime: about('The start of the last run that has all its parts.', time),
-  lastVerifiedTime: about('The end of the last trial restore, unless one has failed since.', time),
-  failingSince: about('Since then each run has had a step that failed in its attempts.', time),
-  damagedRuns: about('The ids of the last runs in which a Restore has found damage.', list(text())),
-  unreadableSince: about('A run could not be read then. Each has a trial until one passes.', time),
+  lastSuccessfulTime: about(
+    'When the latest complete backup started. A backup is complete if all its parts are in the repository.',
+    time,
+  ),
+  lastVerifiedTime: about(
+    'When the latest trial restore (a test that a backup can be read back) ended successfully. Cleared when a trial fails.',
+    time,
+  ),
+  failingSince: about(
+    'The time since which every backup has had a step that was attempted and failed. The delay before a failed backup is repeated grows with the time since then.',
+    time,
+  ),
+  damagedRuns: about(
+    'The ids of the backup runs in which a Restore has found damaged data, up to the latest 100.',
+    list(text()),
+  ),
+  unreadableSince: about(
+    'When a trial restore or a Restore first failed to read a backup. While this is set, no old backups are removed, and every backup ends with a trial restore. Cleared when a trial passes.',
+    time,
+  ),
   // If this repository goes missing, as when its disk is not mounted, it is not created again.
-  knownRepository: about('A digest of the repository that has been opened.', text()),
+  knownRepository: about(
+    'A digest of the location of the repository that a backup has last opened. If that repository goes missing, as when its disk is not mounted, Skein does not create it again.',
+    text(),
+  ),
   conditions: CONDITIONS,
 });
 
@@ -94,7 +133,7 @@ export const BACKUP_SCHEDULES = declareCustomKind({
   name: 'backupschedules.skein.io',
   kind: 'BackupSchedule',
   schema: rootSchema(
-    "Saves the cluster's state, volumes and loaded images to a restic repository.",
+    "Regularly backs up the cluster's objects and keys, its volumes, and the images that were loaded into Skein to a restic repository.",
     { 'spec!': SPEC, status: STATUS },
   ),
   columns: [

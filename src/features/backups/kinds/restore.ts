@@ -43,25 +43,52 @@ const IMMUTABLE = ['run', '__namespace__', 'claim', 'newName', 'keepExisting', '
 
 const SPEC = checked(
   object({
-    schedule: about('The BackupSchedule whose runs are used. Default: the only one.', name),
+    schedule: about(
+      'The name of the BackupSchedule from whose backups to restore. It may be omitted if the cluster has only one BackupSchedule, or if spec.repository is set.',
+      name,
+    ),
     repository: about(
-      'Default: that of the schedule.',
+      'The restic repository to restore from. Default: the repository of the BackupSchedule.',
       checked(
         REPOSITORY,
         rule('name the node that has the directory', "has(self.node) || !self.url.startsWith('/')"),
       ),
     ),
-    run: about('The name or id of a run. Default: the newest complete one.', name),
-    namespace: about('The namespace to restore, or that of the claim.', name),
-    claim: about('Restore only this claim.', name),
-    newName: about('Another name for the claim, or else for the namespace.', name),
-    keepExisting: about('Add what an existing namespace lacks.', flag),
-    storageClasses: about('Other classes for claims, by their former class.', map(name, 64)),
+    run: about(
+      'The name or id of the backup run to restore from, as "skein restore --list" shows it. Default: the newest complete run.',
+      name,
+    ),
+    namespace: about(
+      'The namespace to restore. If spec.claim is set, the namespace of that PersistentVolumeClaim.',
+      name,
+    ),
+    claim: about(
+      'The name of a PersistentVolumeClaim in the backup. If set, only this claim is restored, instead of the whole namespace.',
+      name,
+    ),
+    newName: about(
+      'A new name for the restored PersistentVolumeClaim if spec.claim is set, and otherwise for the restored namespace. Default: the original name.',
+      name,
+    ),
+    keepExisting: about(
+      'If true, the namespace may already exist: only the objects that it lacks are restored, and existing objects are kept. Not allowed with spec.claim.',
+      flag,
+    ),
+    storageClasses: about(
+      'Changes the StorageClass of restored PersistentVolumeClaims. Each key is the name of a class in the backup, and its value is the class to use instead.',
+      map(name, 64),
+    ),
     site: about(
-      'Set by `skein restore --repository`, which has restored the objects of a whole site.',
+      'Marks the restore of a whole cluster. Set by `skein restore --repository`, which has already restored the objects; this Restore then restores the volumes and images.',
       object({
-        nodes: about('Volumes are placed once so many nodes are Ready.', int32(1)),
-        resumeSchedules: about('BackupSchedules that are resumed at the end.', list(text())),
+        nodes: about(
+          'How many nodes must be Ready before the restored volumes are assigned to nodes. Default: 1.',
+          int32(1),
+        ),
+        resumeSchedules: about(
+          'The names of the BackupSchedules whose spec.suspend is set to false when this Restore has finished.',
+          list(text()),
+        ),
       }),
     ),
   }),
@@ -120,7 +147,7 @@ export const RESTORES = declareCustomKind({
   name: 'restores.skein.io',
   kind: 'Restore',
   schema: rootSchema(
-    'Restores a namespace or a claim from a backup. Whoever may create one administers the cluster.',
+    "Restores a namespace or a PersistentVolumeClaim from a backup. A Restore acts with an administrator's rights, so let only cluster administrators create one.",
     { 'spec!': SPEC, status: STATUS },
   ),
   columns: [
