@@ -24,13 +24,25 @@ const TIME = checked(
 );
 
 export const WINDOW_SCHEMA = about(
-  'When work on a node may begin. Default: at any time.',
+  'The maintenance window: the hours of the week in which the upgrade or reboot of a node may begin. Default: at any time.',
   object({
-    days: about('The days on which it opens. Default: all.', list(choice(...DAYS), 7, 1)),
-    'start!': about('Such as "02:00".', TIME),
-    'end!': about('If it is not after the start, it is on the next day.', TIME),
+    days: about(
+      'The days of the week on which the maintenance window opens. Default: every day.',
+      list(choice(...DAYS), 7, 1),
+    ),
+    'start!': about(
+      'The time of day at which the maintenance window opens, such as "02:00".',
+      TIME,
+    ),
+    'end!': about(
+      'The time of day at which the maintenance window closes, such as "04:00". If this is not later than the start, the window closes on the next day.',
+      TIME,
+    ),
     timeZone: checked(
-      about('Such as Europe/Berlin. Default UTC.', text(1, 64, '^[A-Za-z][A-Za-z0-9/_+-]*$')),
+      about(
+        "The time zone of the maintenance window's days and times, such as Europe/Berlin. Default: UTC.",
+        text(1, 64, '^[A-Za-z][A-Za-z0-9/_+-]*$'),
+      ),
       rule(
         'must be a time zone such as Europe/Berlin',
         "self != 'Local' && timestamp('2026-01-01T00:00:00Z').getHours(self) >= 0",

@@ -34,19 +34,40 @@ declare module '../../../resources/declared/kind.ts' {
 const seconds = (fallback: number, minimum: number) => orElse(fallback, int32(minimum, 86_400));
 
 const SPEC = object({
-  nodeSelector: about('The labels of its nodes. Default: all nodes.', map(text(0, 63), 64)),
+  nodeSelector: about(
+    'The labels that a node must have for this policy to reboot it. Default: all nodes.',
+    map(text(0, 63), 64),
+  ),
   window: WINDOW_SCHEMA,
-  suspend: about('Begins no reboot, and cancels a drain.', flag),
-  periodSeconds: about('How often each node is asked whether it needs a reboot.', seconds(300, 1)),
-  drainTimeoutSeconds: about('After this long a drain is given up.', seconds(900, 10)),
-  returnTimeoutSeconds: about('A node that is not back by then is a problem.', seconds(900, 30)),
-  pauseSeconds: about('The time between two nodes.', seconds(120, 0)),
+  suspend: about(
+    'If true, this policy begins no reboot, and cancels a drain that is in progress.',
+    flag,
+  ),
+  periodSeconds: about(
+    'The seconds between two checks of whether a node needs a reboot.',
+    seconds(300, 1),
+  ),
+  drainTimeoutSeconds: about(
+    'How many seconds the drain of a node may take. After that, the drain is cancelled without a reboot.',
+    seconds(900, 10),
+  ),
+  returnTimeoutSeconds: about(
+    'How many seconds a node may take to return from its reboot. After that, the policy becomes unhealthy with the reason NodeNotReturned. No other node is rebooted until the node is back or removed.',
+    seconds(900, 30),
+  ),
+  pauseSeconds: about(
+    "How many seconds to wait after one node's reboot has ended before the next node is drained.",
+    seconds(120, 0),
+  ),
 });
 
 const STATUS = object({
-  nodes: about('The number of its nodes.', int32(0)),
-  pending: about('How many of them ask for a reboot.', int32(0)),
-  node: about('The node whose turn it is.', text(1, 253)),
+  nodes: about('The number of nodes that this policy manages.', int32(0)),
+  pending: about(
+    "The number of this policy's nodes that need a reboot, including a node that is being drained or rebooted.",
+    int32(0),
+  ),
+  node: about('The node that is being drained or rebooted now.', text(1, 253)),
   conditions: CONDITIONS,
 });
 
@@ -54,7 +75,7 @@ export const REBOOT_POLICIES = declareCustomKind({
   name: 'rebootpolicies.skein.io',
   kind: 'RebootPolicy',
   schema: rootSchema(
-    'Drains and reboots, one at a time, the nodes that have /run/reboot-required or whose dnf asks for it.',
+    'Drains and reboots the nodes that need a reboot, one at a time. A node needs a reboot if it has the file /run/reboot-required, or if dnf reports that it needs one.',
     { spec: orElse({}, SPEC), status: STATUS },
   ),
   columns: [

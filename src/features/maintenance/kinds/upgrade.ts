@@ -49,12 +49,15 @@ const offByDefault = orElse(false, flag);
 
 const PACKAGE = object({
   'architecture!': about(
-    'amd64 or arm64 for a Debian package, x86_64 or aarch64 for an rpm.',
+    'The CPU architecture of the package: amd64 or arm64 for a Debian package, x86_64 or aarch64 for an rpm.',
     choice(...ARCHITECTURE_NAMES),
   ),
-  'digest!': about('sha256: and the sum of the signed file.', text(0, 71, '^sha256:[0-9a-f]{64}$')),
+  'digest!': about(
+    'The SHA-256 checksum of the signed package file, as "sha256:" followed by 64 hexadecimal digits.',
+    text(0, 71, '^sha256:[0-9a-f]{64}$'),
+  ),
   url: about(
-    'Where one replica downloads it, unless a replica has it.',
+    'The URL of the package file. One replica (a node that is not a worker) downloads the file for the whole cluster, unless a replica already has it.',
     text(1, 4096, '^https?://[!-~]+$'),
   ),
 });
@@ -62,7 +65,7 @@ const PACKAGE = object({
 const SPEC = object({
   'packages!': checked(
     about(
-      'One package for each architecture of the nodes.',
+      'The packages of Skein to install: one for each architecture that the nodes have.',
       keyedBy('architecture', list(PACKAGE, ARCHITECTURE_NAMES.length, 1)),
     ),
     rule(
@@ -72,21 +75,24 @@ const SPEC = object({
   ),
   window: WINDOW_SCHEMA,
   stableSeconds: about(
-    'How long each node has to stay healthy.',
+    'How many seconds an upgraded node must stay healthy before its new version is confirmed and the next node is upgraded.',
     orElse(DEFAULT_SECONDS.stable, int32(1, 900)),
   ),
   healthTimeoutSeconds: about(
-    'How long each node may take to become healthy.',
+    'How many seconds a node may take to become healthy with the new version. A node that takes longer returns to its old version.',
     orElse(DEFAULT_SECONDS.healthTimeout, int32(30, 1800)),
   ),
   soakSeconds: about(
-    'How long an undo stays possible after the last node. 0 ends that time at once.',
+    'How many seconds the upgrade can still be undone with spec.undo after the last node was upgraded. Set this to 0 to complete the upgrade without that wait.',
     orElse(DEFAULT_SECONDS.soak, int32(0, 90 * 86_400)),
   ),
-  allowDowngrade: about('Accepts a package that is older than a node.', offByDefault),
+  allowDowngrade: about(
+    'If true, the package is installed even on nodes that run a newer version.',
+    offByDefault,
+  ),
   undo: checked(
     about(
-      'Returns the nodes to the versions that they had before, also outside the window.',
+      'Set this to true to return the nodes to the versions that they ran before this Upgrade. An undo does not wait for the maintenance window, and cannot be taken back.',
       offByDefault,
     ),
     rule('an undo cannot be taken back; create another Upgrade', 'self || !oldSelf'),
@@ -96,23 +102,29 @@ const SPEC = object({
 const NODE = object({
   'name!': text(),
   'state!': about(
-    'A node that is Current had the version already.',
+    'How far the upgrade of this node has come. Staged means that the node has the package and waits for its turn. Current means that the node already ran the new version.',
     choice('Pending', 'Staged', 'Current', 'Installing', 'Upgraded', 'Failed', 'Undoing', 'Undone'),
   ),
   fromVersion: text(),
   reason: text(),
   message: text(),
   baseline: about(
-    'What was wrong before its turn, and so does not count against the new version.',
+    'The faults and the number of unready pods that this node had just before its upgrade. They do not count against the new version.',
     object({ 'time!': time, 'faults!': list(text()), 'unreadyPods!': int32(0) }),
   ),
 });
 
 const STATUS = object({
   'phase!': choice(...PHASES),
-  version: about('That of the packages, once a replica has verified one.', text()),
-  progress: about('How many of the nodes have it.', text()),
-  level: about('The feature level before the first node changed.', int32(1)),
+  version: about(
+    'The version of Skein that this Upgrade installs. Set once one of the packages has been verified.',
+    text(),
+  ),
+  progress: about('How many nodes run the new version, out of all nodes, such as 2/3.', text()),
+  level: about(
+    "The cluster's feature level before the first node was upgraded. The feature level decides which data formats the nodes use, so the upgrade cannot be undone once the level has risen.",
+    int32(1),
+  ),
   soakStartTime: time,
   'nodes!': list(NODE),
   conditions: CONDITIONS,
@@ -142,8 +154,15 @@ const PUBLIC_KEY = checked(
   ),
 );
 const KEY = rootSchema(
-  'A key whose packages the nodes install. Whoever may write this kind and Upgrades is root on every node.',
-  { 'spec!': object({ 'publicKey!': about('An Ed25519 public key in PEM.', PUBLIC_KEY) }) },
+  'A public key that the nodes trust: an Upgrade installs only packages that are signed with such a key. Whoever may write both UpgradeKeys and Upgrades can become root on every node.',
+  {
+    'spec!': object({
+      'publicKey!': about(
+        'The Ed25519 public key, in PEM, with which the signatures of packages are verified.',
+        PUBLIC_KEY,
+      ),
+    }),
+  },
 );
 
 export const UPGRADES = declareCustomKind({
