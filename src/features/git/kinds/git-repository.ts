@@ -45,7 +45,9 @@ const DEPENDENCIES_MAX = 16;
 
 const NAMESPACE = text(1, 63, '^[a-z0-9]([-a-z0-9]*[a-z0-9])?$');
 const NAME = text(1, 253, '^[a-z0-9]([-.a-z0-9]*[a-z0-9])?$');
-const SECRET = object({ 'name!': about("In the GitRepository's namespace.", NAME) });
+const SECRET = object({
+  'name!': about('The name of a Secret in the same namespace as the GitRepository.', NAME),
+});
 
 const ADDRESS = checked(
   text(1, 2048),
@@ -78,36 +80,54 @@ const INTERVAL = checked(
 
 const SPEC = checked(
   object({
-    'url!': about('Such as https://host/team/shop.git or git@host:team/shop.git.', ADDRESS),
+    'url!': about(
+      'The URL of the Git repository, such as https://host/team/shop.git or git@host:team/shop.git.',
+      ADDRESS,
+    ),
     ref: orElse({ branch: 'main' }, REF),
     paths: about(
-      'Folders with manifests, a kustomization or a chart.',
+      'The folders of the repository to deploy. Each may hold manifests, a kustomization or a Helm chart.',
       orElse(['.'], asSet(list(PATH, FOLDERS_MAX, 1))),
     ),
-    secretRef: about('The credentials for HTTPS or SSH.', SECRET),
+    secretRef: about(
+      'The Secret with the credentials for the Git server: for example, the keys username and password for HTTPS, or identity and known_hosts for SSH.',
+      SECRET,
+    ),
     verify: about(
-      'The public keys of which one must have signed.',
+      'Requires signatures. The referenced Secret holds OpenPGP or SSH public keys, and a commit is deployed only if one of these keys has signed the commit, or the tag in spec.ref.',
       object({ 'secretRef!': SECRET }),
     ),
-    decryption: about('The age keys for SOPS.', object({ 'secretRef!': SECRET })),
-    interval: about('Between two looks at the server.', orElse('1m', INTERVAL)),
-    suspend: about('Nothing is fetched, applied, repaired or pruned.', flag),
+    decryption: about(
+      'Decrypts files that are encrypted with SOPS. The referenced Secret holds the private age keys.',
+      object({ 'secretRef!': SECRET }),
+    ),
+    interval: about(
+      'How often Skein polls the Git server for a new commit, from 5s to 24h.',
+      orElse('1m', INTERVAL),
+    ),
+    suspend: about(
+      'If true, Skein stops fetching commits for this GitRepository, and does not apply, repair or prune its objects.',
+      flag,
+    ),
     'serviceAccountName!': about(
-      "In the GitRepository's namespace. Objects and Bundles are written with its rights.",
+      "The name of a ServiceAccount in the GitRepository's namespace. Skein writes the repository's objects, or its Bundles, with the permissions of this account.",
       NAME,
     ),
     targetNamespace: about(
-      "Of charts, and of objects that name none. Default: that of fleet.yaml, or else the GitRepository's; at sites, default.",
+      'The namespace for Helm charts, and for objects that specify no namespace. Default: the namespace in the folder\'s fleet.yaml. Without that, it is the GitRepository\'s namespace, or "default" if spec.bundles is set.',
       NAMESPACE,
     ),
     dependsOn: about(
-      'GitRepositories that must be ready before a commit is applied.',
+      'Other GitRepositories that must be ready before a commit of this GitRepository is applied.',
       list(object({ 'name!': NAME, namespace: NAMESPACE }), DEPENDENCIES_MAX),
     ),
     bundles: about(
-      'At a hub: each folder becomes a Bundle, and is not applied to this cluster.',
+      'Deploys to the sites of a fleet instead of this cluster, which must be their hub. Each folder becomes a Bundle. This field cannot be added or removed later.',
       object({
-        selector: about('Of Sites; {} selects all. Default: that of fleet.yaml.', SELECTOR),
+        selector: about(
+          "Selects, by their labels, the Sites that get the Bundles; {} selects all Sites. Default: the selector in each folder's fleet.yaml.",
+          SELECTOR,
+        ),
       }),
     ),
   }),
@@ -119,33 +139,57 @@ const SPEC = checked(
 
 const SNAPSHOT = object({
   'commit!': text(),
-  'tip!': about('What the ref pointed to: the commit, or an annotated tag.', text()),
-  'summary!': about("The start of the commit's id, and its subject.", text()),
-  signer: about('The fingerprint of the key that has signed it.', text()),
-  'inputs!': about('Identifies the ref, paths, settings and keys with which it was read.', text()),
-  'folders!': about('The digests of the Secrets that hold what was read.', list(text())),
+  'tip!': about(
+    'The id of the Git object that the branch or tag pointed to: the commit itself, or an annotated tag.',
+    text(),
+  ),
+  'summary!': about("The commit's abbreviated id and its subject line.", text()),
+  signer: about('The fingerprint of the key from spec.verify that matched the signature.', text()),
+  'inputs!': about(
+    'A digest of the settings with which the commit was read, such as the URL, ref, paths and keys. If these change, the commit is read again.',
+    text(),
+  ),
+  'folders!': about(
+    "A digest for each folder that was read from the commit. Each digest identifies the Secret in which Skein stores that folder's content.",
+    list(text()),
+  ),
 });
 
 const STATUS = object({
   observedGeneration: integer(),
-  fetched: about('The last commit that could be read.', SNAPSHOT),
-  applied: about('The commit whose objects are kept applied.', SNAPSHOT),
+  fetched: about(
+    'The latest commit that Skein has fetched and read successfully. It may not be applied yet.',
+    SNAPSHOT,
+  ),
+  applied: about(
+    'The commit that is deployed. Skein keeps the objects of this commit applied.',
+    SNAPSHOT,
+  ),
   fetchFailure: about(
-    'Why the last fetch has failed.',
+    'Why the latest attempt to fetch and read a commit failed.',
     object({
       'reason!': text(),
       'message!': text(),
-      tip: about('What the ref points to, if that is known and could not be read.', text()),
+      tip: about(
+        'The id of the commit or annotated tag that could not be read. Absent if that id is not known.',
+        text(),
+      ),
     }),
   ),
-  objects: about('The keys of the objects or Bundles of the applied commit.', list(text())),
-  obsolete: about('Those of earlier commits, until they are pruned.', list(text())),
+  objects: about(
+    'The objects, or Bundles, that the applied commit defines, each as /group/resource/namespace/name.',
+    list(text()),
+  ),
+  obsolete: about(
+    'The objects, or Bundles, that only earlier commits define, and that have not been pruned yet.',
+    list(text()),
+  ),
   claims: about(
-    'The keys that the fetched commit adds. Another source that drops such an object does not prune it.',
+    'The objects that the fetched commit will add once it is applied. If a manifest file, HelmChart, Bundle or other GitRepository drops one of these objects, the object is not pruned.',
     list(text()),
   ),
   polledAfter: about(
-    'Identifies the sources that have dropped objects, and after which the server was polled. Those sources prune only then, since the objects may have moved here.',
+    'Used by Skein to prune safely. An object that a manifest file, HelmChart, Bundle or other GitRepository drops may have moved into this repository, so it is pruned only after this repository was polled. Each entry identifies a removal for which that poll is done.',
     list(text()),
   ),
   warnings: list(text()),
@@ -158,10 +202,13 @@ export const GIT_REPOSITORIES = declareCustomKind({
   name: 'gitrepositories.skein.io',
   kind: 'GitRepository',
   scope: 'Namespaced',
-  schema: rootSchema('A branch or tag that is deployed to this cluster, or to its sites.', {
-    'spec!': SPEC,
-    status: STATUS,
-  }),
+  schema: rootSchema(
+    'A branch or tag of a Git repository that Skein deploys to this cluster or, if this cluster is the hub of a fleet, to its sites.',
+    {
+      'spec!': SPEC,
+      status: STATUS,
+    },
+  ),
   columns: [
     { name: 'Ready', type: 'string', jsonPath: `${READY_PATH}.status` },
     HEALTHY_COLUMN,
