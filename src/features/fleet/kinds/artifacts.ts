@@ -30,13 +30,16 @@ const ARCHITECTURE = choice(...NODE_ARCHITECTURES);
 
 const IMAGE = object({
   'name!': text(1, 512, '^[A-Za-z0-9][A-Za-z0-9._:/@-]*$'),
-  'id!': about('As "skein images -o json" shows it at the hub.', DIGEST),
+  'id!': about(
+    'The image\'s id (the digest of its configuration), as "skein images -o json" shows it at the hub.',
+    DIGEST,
+  ),
   variants: about(
-    'The image of each architecture, if the hub has both. Sites of release 0.4.0 get the one of id.',
+    "The image's id for each CPU architecture, if the hub has the image for both architectures. Sites that run Skein 0.4.0 ignore this list, and get the image in the field id.",
     keyedBy('architecture', list(object({ 'architecture!': ARCHITECTURE, 'id!': DIGEST }), 2, 2)),
   ),
   keepName: about(
-    'Gives the image this name on the nodes too, as charts need. The site must let the hub patch pods in all namespaces.',
+    "If true, the image also gets its original name on the site's nodes. Helm charts need this, because Skein cannot rewrite the image names in a chart. The site must allow the hub to patch pods in all namespaces.",
     flag,
   ),
 });
@@ -45,11 +48,11 @@ const PACKAGE = object({ 'architecture!': choice(...ARCHITECTURE_NAMES), 'digest
 /** The schemas of the fields of `Artifacts`. */
 export const ARTIFACT_FIELDS = {
   images: about(
-    'Images that sites get from the hub before they apply the revision.',
+    "Container images that each site downloads from the hub before it applies the Bundle's revision.",
     keyedBy('name', list(IMAGE, IMAGES_MAX)),
   ),
   packages: about(
-    'Packages of Skein that sites get from the hub, for an Upgrade among the manifests.',
+    "Installation packages of Skein that each site downloads from the hub, for use by an Upgrade object among the Bundle's manifests.",
     keyedBy('architecture', list(PACKAGE, ARCHITECTURE_NAMES.length)),
   ),
 };

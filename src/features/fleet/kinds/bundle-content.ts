@@ -34,22 +34,37 @@ const PLAIN_BYTES_MAX = 16 * 1024;
 const BASE64 = annotated({ format: 'byte' }, text(1, CONTENT_BYTES_MAX));
 const FILE = checked(
   object({
-    'name!': about('Errors name it.', text(1, 253)),
-    text: about('YAML documents or JSON.', text(1, CONTENT_BYTES_MAX)),
-    gzip: about('The same, compressed and in base64.', BASE64),
+    'name!': about(
+      'The name of the manifest file. It appears in error messages, and overlays refer to the file by this name.',
+      text(1, 253),
+    ),
+    text: about(
+      'The content of the manifest file, as YAML documents or JSON. Set either text or gzip.',
+      text(1, CONTENT_BYTES_MAX),
+    ),
+    gzip: about(
+      'The content of the manifest file, compressed with gzip and encoded in base64. Set either text or gzip.',
+      BASE64,
+    ),
   }),
   rule('set either text or gzip', 'has(self.text) != has(self.gzip)'),
 );
 
 export const CONTENT_FIELDS = {
   namespace: about(
-    'Of the chart, and of objects that name none. It is created if it is missing.',
+    'The namespace at each site for the Helm chart, and for objects that specify no namespace. It is created if it is missing. Default: "default", or in an overlay the Bundle\'s namespace.',
     text(1, 63, '^[a-z0-9]([-a-z0-9]*[a-z0-9])?$'),
   ),
-  files: about('Manifests.', keyedBy('name', list(FILE, FILES_MAX, 1))),
-  chart: about('The archive of a Helm chart, in base64.', BASE64),
+  files: about(
+    'The manifest files whose objects each site applies.',
+    keyedBy('name', list(FILE, FILES_MAX, 1)),
+  ),
+  chart: about(
+    'The archive (.tgz) of a Helm chart that each site installs, encoded in base64.',
+    BASE64,
+  ),
   releaseName: about(
-    "Of the chart. Default: the Bundle's name.",
+    "The name of the chart's Helm release at each site. Default: the Bundle's name, or in an overlay the Bundle's release name.",
     text(1, 53, '^[a-z0-9]([-.a-z0-9]*[a-z0-9])?$'),
   ),
   ...ARTIFACT_FIELDS,

@@ -40,8 +40,14 @@ export type RevisionSource = {
 const NAME_DIGITS = 12;
 
 const SIGNED = {
-  'digest!': about('Of the content.', text(1, 71)),
-  'signature!': about("Of the Bundle's name and the digest, by the hub's key.", text(1, 256)),
+  'digest!': about(
+    'The SHA-256 digest of the content (files, chart, images and packages) that a site gets.',
+    text(1, 71),
+  ),
+  'signature!': about(
+    "The hub's signature of the Bundle's name and the content's digest. A site verifies it before storing the content.",
+    text(1, 256),
+  ),
 };
 
 const SPEC = checked(
@@ -50,10 +56,13 @@ const SPEC = checked(
     'content!': CONTENT_SCHEMA,
     ...SIGNED,
     overlays: about(
-      'The same for the whole content of each overlay that changes it.',
+      "A digest and a signature for each overlay that changes the Bundle's content. They cover the whole content that the overlay's sites get.",
       list(object({ 'name!': text(1, 63), ...SIGNED }), 256),
     ),
-    'settings!': about('As JSON. A site gets only its own part of them.', text()),
+    'settings!': about(
+      "The Bundle's values, overlays and division of replicas in this revision, as JSON. Each site gets only the part that applies to it.",
+      text(),
+    ),
   }),
   rule('a revision cannot change; change its Bundle', 'self == oldSelf'),
 );
@@ -61,7 +70,10 @@ const SPEC = checked(
 export const BUNDLE_REVISIONS = declareCustomKind({
   name: 'bundlerevisions.skein.io',
   kind: 'BundleRevision',
-  schema: rootSchema('One state of a Bundle. The hub writes it.', { 'spec!': SPEC }),
+  schema: rootSchema(
+    "One immutable version of a Bundle's content and values. The hub creates a BundleRevision for each change of these.",
+    { 'spec!': SPEC },
+  ),
   columns: [
     { name: 'Bundle', type: 'string', jsonPath: '.spec.bundle' },
     AGE_COLUMN,

@@ -83,18 +83,33 @@ const REPORT_FIELDS = {
   'name!': NAME,
   'sequence!': int64(),
   // The `assignmentId` of what the state describes.
-  'assignment!': about('Identifies the revision, values and replicas.', text(0, 64)),
-  revision: about('The revision that the state describes.', NAME),
-  applied: about('The revision that the site keeps applied.', NAME),
+  'assignment!': about(
+    "A digest of the hub's request (the revision, values and replicas for this site) to which this report refers.",
+    text(0, 64),
+  ),
+  revision: about('The name of the BundleRevision to which the reported state refers.', NAME),
+  applied: about('The name of the BundleRevision that this site currently keeps applied.', NAME),
   'state!': choice(...BUNDLE_STATES),
   'reason!': text(0, 64),
   'message!': text(0, MESSAGE_CHARACTERS_MAX),
-  staged: about('Its wave has not begun.', flag),
+  staged: about(
+    "True if this site may only download the revision so far, because the hub's roll-out has not reached the site yet.",
+    flag,
+  ),
   // Set if the site was already unready before this revision, or has itself caused the failure.
-  excused: about('A failure here says nothing about the revision.', flag),
+  excused: about(
+    "True if a failure at this site does not count against the Bundle's toleratedFailures, because the Bundle was already unready here, or the site lacks something such as a permission or a value.",
+    flag,
+  ),
   // Present with the reason RemovalHeld.
-  removalToken: about('Confirms the removal that the site holds.', text(0, 64)),
-  drift: about('Objects that were repaired lately.', list(DRIFT)),
+  removalToken: about(
+    'Present while this site holds back a large removal of objects. To confirm the removal, put this token into the annotation skein.io/confirm-removal.',
+    text(0, 64),
+  ),
+  drift: about(
+    'The objects that this site has recently applied again, because they had been edited or deleted.',
+    list(DRIFT),
+  ),
 };
 
 /** A report as the site stores it in its SiteBundle. */

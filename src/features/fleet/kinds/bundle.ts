@@ -137,9 +137,12 @@ const alwaysWritten = <const F extends Fields>(fields: F) =>
 
 const WAVE = checked(
   object({
-    selector: about('Default: all sites of the Bundle.', SELECTOR),
+    selector: about(
+      'Selects, by their labels, the Sites from which this wave of the roll-out chooses. Default: all Sites of the Bundle.',
+      SELECTOR,
+    ),
     sites: about(
-      'How many of them have the revision after this wave, such as 5 or 10%. Default: all.',
+      'How many of the Sites that this wave selects run the new revision after the wave, including Sites of earlier waves. Give a number or a percentage, such as 5 or 10%. Default: all.',
       share(1),
     ),
   }),
@@ -148,23 +151,23 @@ const WAVE = checked(
 
 const POLICY = object({
   waves: about(
-    'A last wave of all other sites follows them.',
+    'The stages (waves) in which a new revision is rolled out to the sites, in order. After the listed waves, a final wave covers all remaining sites.',
     orElse(DEFAULT_POLICY.waves, list(WAVE, WAVES_MAX)),
   ),
   soakSeconds: about(
-    'How long the sites of a wave have to stay ready.',
+    'How many seconds the sites of one wave of the roll-out must stay ready before the next wave begins.',
     orElse(DEFAULT_POLICY.soakSeconds, int32(0, WEEK_SECONDS)),
   ),
   deadlineSeconds: about(
-    'How long a site may take to become ready, once it applies the revision.',
+    'How many seconds a site may take to become ready after it begins to apply a revision. After that, the revision has failed at that site.',
     orElse(DEFAULT_POLICY.deadlineSeconds, int32(1, WEEK_SECONDS)),
   ),
   toleratedFailures: about(
-    'A count, or a percentage of the sites reached so far, rounded down.',
+    'How many sites may fail before the whole roll-out fails. Give a number, or a percentage of the sites that the roll-out has reached so far, which is rounded down.',
     orElse(DEFAULT_POLICY.toleratedFailures, share(0)),
   ),
   onFailure: about(
-    'Undo returns to the last good revision. Stop leaves each site as it is.',
+    'What happens when a roll-out fails. Undo returns the sites to the last revision that was rolled out completely. Stop ends the roll-out, and leaves each site as it is.',
     orElse(DEFAULT_POLICY.onFailure, choice('Undo', 'Stop')),
   ),
 });
@@ -173,53 +176,83 @@ const WORKLOAD = object({
   kind: orElse('Deployment', text(1, 63)),
   namespace: text(1, 63),
   'name!': text(1, 253),
-  'replicas!': about('At all sites together.', int32(0, 1_000_000)),
+  'replicas!': about(
+    'The total number of replicas of this workload, which is divided among the sites.',
+    int32(0, 1_000_000),
+  ),
 });
 
 const DIVISION = object({
   'workloads!': list(WORKLOAD, 16, 1),
   weights: about(
-    'The last that matches a site counts. Default: 1.',
+    "Weights that decide each site's share of the replicas. A site gets the weight of the last entry whose selector matches its labels, or 1 if no entry matches.",
     list(object({ 'selector!': SELECTOR, 'weight!': int32(0, 1000) }), RULES_MAX),
   ),
   moveAfterSeconds: about(
-    'The replicas of a site that is offline for so long go to the others. Default: never.',
+    'How many seconds a site may be offline before its share of the replicas moves to the other sites. Default: the share never moves.',
     int32(1),
   ),
 });
 
 const OVERLAY = object({
-  'name!': about('Messages name it.', text(1, 63)),
-  sites: about('The names of its Sites.', list(text(1, 253), NAMED_SITES_MAX, 1)),
-  selector: about('Of its Sites; {} selects all. With sites, both have to match.', SELECTOR),
-  values: about('They are merged after valuesByLabel, and before valuesBySite.', VALUES),
-  content: about("Each field replaces that of the Bundle's content.", CHANGES_SCHEMA),
-  skip: about('Its sites count as not selected.', flag),
+  'name!': about(
+    'The name of this overlay, which appears in status and error messages.',
+    text(1, 63),
+  ),
+  sites: about(
+    'The names of the Sites that get this overlay. If the overlay also has a selector, a Site must match both.',
+    list(text(1, 253), NAMED_SITES_MAX, 1),
+  ),
+  selector: about(
+    'Selects, by their labels, the Sites that get this overlay; {} selects all. If the overlay also lists sites by name, a Site must match both.',
+    SELECTOR,
+  ),
+  values: about(
+    'Values for the sites of this overlay. They override spec.values and spec.valuesByLabel, and are overridden by spec.valuesBySite.',
+    VALUES,
+  ),
+  content: about(
+    "How the content for this overlay's sites differs from spec.content. Files are replaced or added by name, and any other field replaces the same field of spec.content.",
+    CHANGES_SCHEMA,
+  ),
+  skip: about(
+    'If true, the sites of this overlay do not get the Bundle, as if spec.selector did not match them.',
+    flag,
+  ),
 });
 
 const DEPENDENCY = object({
-  'selector!': about('Of the labels in the spec of other Bundles.', SELECTOR),
+  'selector!': about(
+    'Selects the Bundles to wait for, by the labels in their spec.labels.',
+    SELECTOR,
+  ),
   acceptedStates: about(
-    'Default: Ready.',
+    'The states in which the selected Bundles satisfy this dependency at a site, named as in Rancher Fleet. Default: Ready.',
     list(choice(...DEPENDENCY_STATES), DEPENDENCY_STATES.length, 1),
   ),
 });
 
 /** The fields of the spec that a folder's settings file has too. */
 export const SETTINGS_FIELDS = {
-  values: about('For all sites.', VALUES),
+  values: about(
+    'Values for all sites. They are passed to the Helm chart, and fill the fleet.values placeholders in manifests.',
+    VALUES,
+  ),
   valuesByLabel: about(
-    'Those that match a site are merged into its values, in order.',
+    'Values for the sites with certain labels. All entries whose selector matches a site are merged over spec.values, in the order of this list.',
     list(object({ 'selector!': SELECTOR, 'values!': VALUES }), RULES_MAX),
   ),
   valuesBySite: about(
-    'By the name of a Site. They are merged last.',
+    'Values for individual sites, by the name of the Site. They override the values from all other fields.',
     // Otherwise managedFields would repeat every key.
     annotated({ 'x-kubernetes-map-type': 'atomic' }, map(VALUES, NAMED_SITES_MAX)),
   ),
-  divide: about('Divides replicas among the sites.', DIVISION),
+  divide: about(
+    'Divides a total number of replicas of each listed workload among the sites, instead of running the same number at every site.',
+    DIVISION,
+  ),
   dependsOn: about(
-    'The Bundles that have to be ready at a site before it begins a revision of this one.',
+    'The names of other Bundles that must be ready at a site before that site begins to apply a revision of this Bundle.',
     list(text(1, BUNDLE_NAME_CHARACTERS_MAX, BUNDLE_NAME_PATTERN), DEPENDENCIES_MAX),
   ),
   rollout: orElse({}, POLICY),
@@ -228,24 +261,30 @@ export const SETTINGS_FIELDS = {
 export const BUNDLE_SPEC_SCHEMA = object({
   'content!': CONTENT_SCHEMA,
   'selector!': about(
-    'Of Sites; {} selects all. A site that stops matching loses the objects once that is confirmed.',
+    "Selects, by their labels, the Sites that get this Bundle; {} selects all. A site that stops matching keeps the Bundle's objects until you confirm their removal.",
     SELECTOR,
   ),
   ...SETTINGS_FIELDS,
   dependsOnSelectors: about(
-    'Like dependsOn. Each means the matching Bundles that a site gets, and needs at least one.',
+    "Selects, by label, other Bundles that must be ready (or in one of the entry's acceptedStates) at a site before that site begins to apply a revision of this Bundle. Each entry must match at least one Bundle that the site gets.",
     list(DEPENDENCY, DEPENDENCIES_MAX),
   ),
   labels: about(
-    'The dependsOnSelectors of other Bundles match them.',
+    'Labels by which other Bundles can select this Bundle in their spec.dependsOnSelectors.',
     map(text(0, 63), LABELS_MAX),
   ),
   overlays: about(
-    'Other content or values for some sites. A site gets the first that matches it.',
+    'Variants of the Bundle, with different content or values for some sites. A site gets the first overlay that matches it, or none.',
     list(OVERLAY, RULES_MAX),
   ),
-  paused: about('The waves admit no further site.', flag),
-  attempt: about('Change it to roll out the same revision again.', int32(0)),
+  paused: about(
+    'If true, the roll-out is paused: no further site begins to apply the new revision.',
+    flag,
+  ),
+  attempt: about(
+    'Change this number to roll out the same revision again, for example after a failure.',
+    int32(0),
+  ),
 });
 
 export const SITE_COUNTS = alwaysWritten({
@@ -261,43 +300,76 @@ export const SITE_COUNTS = alwaysWritten({
 const STATUS = object({
   observedGeneration: integer(),
   phase: choice('Progressing', 'Waiting', 'Paused', 'Complete', 'Undone', 'Failed'),
-  revision: about('The BundleRevision that sites are to run.', text()),
-  round: about('Orders the assignments. It only grows.', integer()),
+  revision: about('The name of the BundleRevision that the sites should run.', text()),
+  round: about(
+    'A number that increases with each new roll-out or undo. Sites use it to refuse requests that are older than the ones they already have.',
+    integer(),
+  ),
   request: about(
-    'The spec that the hub acts on.',
+    'The revision, attempt and selector that the hub has last taken from the spec. After an automatic undo, this revision differs from status.revision.',
     alwaysWritten({ revision: text(), attempt: integer(), selector: text() }),
   ),
-  goodRevisions: about('Those that passed all waves, the newest first.', list(text())),
-  recentRevisions: about('Good or not, the newest first.', list(text())),
-  formerSelector: about('That of the last complete roll-out, if it has changed since.', text()),
+  goodRevisions: about(
+    'The names of the latest revisions whose roll-out was completed, the newest first. An undo returns to one of these revisions.',
+    list(text()),
+  ),
+  recentRevisions: about(
+    'The names of the latest revisions of this Bundle, whether or not their roll-out succeeded, the newest first.',
+    list(text()),
+  ),
+  formerSelector: about(
+    'The selector of Sites at the time of the last complete roll-out. Present only while spec.selector has changed since then.',
+    text(),
+  ),
   wave: about(
-    'Absent once every site may apply the revision.',
+    'The current wave (stage) of the roll-out. Absent once every site may apply the revision.',
     alwaysWritten({
       index: integer(),
-      readyBefore: about('How many sites were ready when it opened.', integer()),
-      admitted: about('The sites that may apply the revision.', list(text())),
+      readyBefore: about(
+        'How many sites were already ready with the revision when the current wave began.',
+        integer(),
+      ),
+      admitted: about(
+        'The names of the sites that the roll-out has allowed to apply the revision so far.',
+        list(text()),
+      ),
       trimmed: v.optional(
-        about('The list omits sites that have reported that they apply it.', flag),
+        about(
+          'True if status.wave.admitted was shortened to save space. That list then omits sites that have already reported on applying the revision.',
+          flag,
+        ),
       ),
     }),
   ),
   withdrawal: about(
-    'The confirmed removal from sites that the selector no longer matches.',
+    'The progress of removing the Bundle from sites that spec.selector no longer matches. Once you have confirmed that removal, it proceeds in the same waves as a roll-out.',
     object({
-      'confirmed!': about('The sites that wait for their wave.', list(text())),
-      'admitted!': about('The sites that are told to remove the Bundle.', list(text())),
+      'confirmed!': about(
+        "The sites from which the Bundle's removal is confirmed, but which no wave has reached yet.",
+        list(text()),
+      ),
+      'admitted!': about('The sites that the hub has told to remove the Bundle.', list(text())),
       'nextWave!': integer(),
-      'reached!': about('How many sites the waves have admitted.', integer()),
+      'reached!': about('How many sites have been told to remove the Bundle so far.', integer()),
     }),
   ),
-  isUndo: about('The revision is an earlier one.', flag),
+  isUndo: about(
+    'True if status.revision is an earlier revision to which the Bundle has returned.',
+    flag,
+  ),
   failure: about('Why the roll-out was stopped or undone.', text()),
-  lostUntil: about('A site whose last contact was no later has no share of replicas.', text()),
-  progress: about('Ready and selected sites.', text()),
+  lostUntil: about(
+    'With spec.divide.moveAfterSeconds: an offline site whose last contact with the hub was at or before this time counts as lost, and its share of the replicas goes to the other sites.',
+    text(),
+  ),
+  progress: about(
+    'How many sites are ready, out of all sites that the Bundle selects, such as 8/10.',
+    text(),
+  ),
   waveProgress: text(),
   sites: SITE_COUNTS,
   failures: about(
-    'Some of the failed sites. Each Site has its own in status.bundles.',
+    'Up to 10 of the sites at which the Bundle has failed, each with its message. For any other site, see status.bundles of its Site object.',
     list(alwaysWritten({ site: text(), message: text() })),
   ),
   conditions: FULL_CONDITIONS,
@@ -307,10 +379,13 @@ export const BUNDLES = declareCustomKind({
   name: 'bundles.skein.io',
   kind: 'Bundle',
   schema: checked(
-    rootSchema('Manifests or a chart that this hub rolls out to its sites.', {
-      'spec!': BUNDLE_SPEC_SCHEMA,
-      status: STATUS,
-    }),
+    rootSchema(
+      'Manifests or a Helm chart that this cluster, as the hub of a fleet, rolls out to the clusters that it manages (its sites).',
+      {
+        'spec!': BUNDLE_SPEC_SCHEMA,
+        status: STATUS,
+      },
+    ),
     rule(BUNDLE_NAME_RULE, `self.metadata.name.matches('${BUNDLE_NAME_PATTERN}')`),
   ),
   columns: [

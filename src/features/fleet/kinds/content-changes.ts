@@ -17,8 +17,14 @@ const { packages: _, ...CHANGEABLE } = CONTENT_FIELDS;
 
 export const CHANGES_SCHEMA = object({
   ...CHANGEABLE,
-  files: about('Each replaces the file of its name, or is added.', CHANGEABLE.files),
-  omitFiles: about('The names of files to leave out.', list(text(1, 253), FILES_MAX)),
+  files: about(
+    "The manifest files of this overlay. Each replaces the Bundle's file of the same name, or is added if the Bundle has no such file.",
+    CHANGEABLE.files,
+  ),
+  omitFiles: about(
+    "The names of the Bundle's files that the sites of this overlay do not get.",
+    list(text(1, 253), FILES_MAX),
+  ),
   omitChart: flag,
 });
 

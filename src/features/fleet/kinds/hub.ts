@@ -48,41 +48,62 @@ const ADDRESS = checked(
 );
 
 const SPEC = object({
-  'addresses!': about('Where the hub listens.', list(ADDRESS, ADDRESSES_MAX, 1)),
+  'addresses!': about(
+    'The addresses at which this cluster connects to the hub, each as host:port.',
+    list(ADDRESS, ADDRESSES_MAX, 1),
+  ),
   'site!': checked(
-    about("The name of this cluster's Site at the hub.", text(1, 63)),
+    about(
+      'The name of the Site object that represents this cluster at the hub. Immutable.',
+      text(1, 63),
+    ),
     rule(
       'must be a DNS label such as shop-12, other than "hub"',
       `self.matches('${SITE_NAME_PATTERN}') && self != 'hub'`,
     ),
     rule('cannot change; run "skein fleet leave", and join again', 'self == oldSelf'),
   ),
-  labels: about('The labels that the site asks for when it joins.', map(text(0, 63), LABELS_MAX)),
+  labels: about(
+    'The labels that this cluster requests for its Site object when it joins the hub. After the join, change the labels on the Site at the hub.',
+    map(text(0, 63), LABELS_MAX),
+  ),
   'serviceAccount!': about(
-    'The hub has the rights of this account here, and no others.',
+    'The ServiceAccount in this cluster as which the hub acts, for example to apply Bundles. The hub has only the permissions of this account.',
     object({
       'namespace!': text(1, 63, SITE_NAME_PATTERN),
       'name!': text(1, 253, '^[a-z0-9][-a-z0-9.]*$'),
     }),
   ),
   access: about(
-    'Whether users of the hub reach this API, as hub:<name>. Default: they do not.',
+    "Whether users of the hub may reach this cluster's API through the hub. They appear here with the user name hub:<name>. Default: they may not.",
     object({ 'enabled!': flag }),
   ),
   maintenanceWindows: about(
-    'When a new revision of a Bundle may be applied. Default: at any time.',
-    list(about('Some hours of the week.', WINDOW_SCHEMA), 16),
+    'The hours of the week in which this cluster may apply a new revision of a Bundle. Default: at any time.',
+    list(
+      about(
+        'One maintenance window: the days and the times of day at which changes may begin.',
+        WINDOW_SCHEMA,
+      ),
+      16,
+    ),
   ),
   services: about(
-    'Whether this site uses the Services that others export, and may export its own.',
+    'How this cluster shares Services with the other clusters of the fleet. Import: it uses the Services that they export. Export: it may export its own Services. ImportAndExport: both. None: neither.',
     orElse('ImportAndExport', choice(...SERVICE_SHARING)),
   ),
 });
 
 const STATUS = object({
-  hubKey: about('The public key that the hub has to prove.', text()),
-  siteKey: about('The public key of this site.', text()),
-  announcedAddresses: about('Further addresses, which the hub has sent.', list(text())),
+  hubKey: about(
+    "The hub's public key. This cluster connects only to a hub that proves that it has the matching private key.",
+    text(),
+  ),
+  siteKey: about('The public key with which this cluster identifies itself to the hub.', text()),
+  announcedAddresses: about(
+    'Additional addresses of the hub, which the hub has announced. This cluster tries them as well as spec.addresses.',
+    list(text()),
+  ),
   conditions: FULL_CONDITIONS,
 });
 
@@ -91,7 +112,7 @@ export const HUBS = declareCustomKind({
   kind: 'Hub',
   schema: checked(
     rootSchema(
-      'Makes this cluster a site of a hub. Whoever may write it can grant the rights of any service account.',
+      'Connects this cluster, as a site, to the hub that manages a fleet of clusters. Whoever may write this object can give the hub the permissions of any ServiceAccount in this cluster.',
       { 'spec!': SPEC, status: STATUS },
     ),
     rule(

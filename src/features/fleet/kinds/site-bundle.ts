@@ -41,64 +41,118 @@ const RELEASE = object({
   'sequence!': count,
   'revision!': text(),
   'contentDigest!': text(),
-  'inputsDigest!': about("Of this site's name, labels and values.", text()),
+  'inputsDigest!': about(
+    "A digest of this site's name, labels and values, with which the revision's content is rendered.",
+    text(),
+  ),
   'replicas!': list(
     object({ 'kind!': text(), namespace: text(), 'name!': text(), 'replicas!': count }),
   ),
   'deadlineSeconds!': count,
   'keepFailed!': flag,
   usesVariants: about(
-    "Absent if the site ignores its images' variants, as release 0.4.0 does.",
+    "True if this site uses the per-architecture variants of the revision's images. Absent if it ignores them, as Skein 0.4.0 does.",
     flag,
   ),
 });
 
 const SPEC = object({
-  hold: about('Postpones every change by the hub. Drift is still repaired.', orElse(false, flag)),
+  hold: about(
+    'If true, this site postpones every change that the hub requests for this Bundle. Objects that are edited or deleted at the site are still repaired.',
+    orElse(false, flag),
+  ),
   assignment: about(
-    'What the hub has asked for. Skein writes it.',
+    "The hub's latest request for this Bundle at this site: a revision to run, or the Bundle's removal. Skein writes this field.",
     object({
       'id!': text(),
-      'hubUid!': about('Of the Hub object: sequences of different hubs are not compared.', text()),
-      'sequence!': about('An assignment with a lower one is refused.', count),
-      release: about('Absent for a removal.', RELEASE),
+      'hubUid!': about(
+        "The uid of this cluster's Hub object when the request arrived. Sequence numbers are compared only between requests with the same uid.",
+        text(),
+      ),
+      'sequence!': about(
+        "A number that orders the hub's requests for this Bundle. The site refuses a request with a lower number, such as one from a hub that was restored from a backup.",
+        count,
+      ),
+      release: about(
+        "The revision that the hub wants this site to run, with the site's own settings. Absent if the hub wants the Bundle removed.",
+        RELEASE,
+      ),
       isUndo: flag,
-      confirmations: about('The removals that were confirmed at the hub.', list(text())),
-      staged: about('It is only fetched, until its wave begins.', flag),
+      confirmations: about(
+        'The tokens of the large removals of objects that were confirmed at the hub, or "always" if all are confirmed.',
+        list(text()),
+      ),
+      staged: about(
+        "True if this site may only download the revision so far. The site applies the revision once the hub's roll-out reaches the site.",
+        flag,
+      ),
     }),
   ),
 });
 
 const STATUS = object({
-  report: about('What the hub is told.', BUNDLE_REPORT_SCHEMA),
-  applied: about('What the site keeps applied.', RELEASE),
+  report: about(
+    'The state of the Bundle at this site, as the site reports it to the hub.',
+    BUNDLE_REPORT_SCHEMA,
+  ),
+  applied: about(
+    "The revision that this site currently keeps applied, with the site's own settings.",
+    RELEASE,
+  ),
   phase: about(
-    'Applied once all its objects were written, and Settled once all were ready.',
+    'The progress of the revision in status.applied. Applying: some objects are not written yet. Applied: all objects were written. Settled: all objects have become ready.',
     choice('Applying', 'Applied', 'Settled'),
   ),
-  unreadySeconds: about('How much of its deadline is used up.', count),
-  failedJobs: about('The uids of the Jobs that this attempt has yet to replace.', list(text())),
-  wasUnready: about('The Bundle was not ready before the last attempt either.', flag),
-  lastGood: about('What the site returns to after a failure.', RELEASE),
-  formerRevision: about('The good revision before that.', text()),
-  failure: about(
-    'What the site has returned from, and does not try again.',
-    object({ 'release!': RELEASE, 'reason!': text(), 'message!': text() }),
+  unreadySeconds: about(
+    'For how many seconds the applied revision has not been ready. The revision fails at this site when this time reaches its deadlineSeconds.',
+    count,
   ),
-  objects: about('Each as /group/resource/namespace/name.', list(text())),
-  obsolete: about('Objects of earlier revisions that are not deleted yet.', list(text())),
-  claims: about(
-    'Objects that the assigned revision adds. Another source that drops one does not prune it.',
+  failedJobs: about(
+    'The uids of failed Jobs that the site still has to delete and create again, so that they run again in this attempt to apply the revision.',
     list(text()),
   ),
-  adopted: about('Objects that were there first, and in no good revision yet.', list(text())),
+  wasUnready: about(
+    "True if the Bundle was already not ready at this site before the latest attempt to apply a revision. A failure of that attempt then does not count against the Bundle's toleratedFailures.",
+    flag,
+  ),
+  lastGood: about(
+    "The latest revision that became ready at this site, with the site's own settings. The site rolls back to it if a new revision fails.",
+    RELEASE,
+  ),
+  formerRevision: about(
+    'The name of the revision that was ready at this site before the revision in status.lastGood. An undo to either revision does not wait for a maintenance window.',
+    text(),
+  ),
+  failure: about(
+    'The revision that failed at this site and was rolled back, and the reason. The site tries that revision again only if the hub requests a retry.',
+    object({ 'release!': RELEASE, 'reason!': text(), 'message!': text() }),
+  ),
+  objects: about(
+    'The objects of the applied revision, each as /group/resource/namespace/name.',
+    list(text()),
+  ),
+  obsolete: about(
+    'The objects that only earlier revisions define, and that have not been deleted yet.',
+    list(text()),
+  ),
+  claims: about(
+    'The objects that the revision requested by the hub will add. If a manifest file, HelmChart, GitRepository or other Bundle drops one of these objects, the object is not pruned.',
+    list(text()),
+  ),
+  adopted: about(
+    'The objects that existed at this site before the Bundle took them over, in a revision that has not become ready yet. A rollback does not delete them.',
+    list(text()),
+  ),
   conditions: FULL_CONDITIONS,
 });
 
 export const SITE_BUNDLES = declareCustomKind({
   name: 'sitebundles.skein.io',
   kind: 'SiteBundle',
-  schema: rootSchema("This site's copy of a Bundle of its hub.", { 'spec!': SPEC, status: STATUS }),
+  schema: rootSchema(
+    "The local copy of a Bundle that the hub has sent to this cluster, and the Bundle's state here. The cluster keeps the Bundle applied even while the hub is unreachable.",
+    { 'spec!': SPEC, status: STATUS },
+  ),
   columns: [
     { name: 'Applied', type: 'string', jsonPath: '.status.applied.revision' },
     { name: 'State', type: 'string', jsonPath: '.status.report.state' },

@@ -59,11 +59,11 @@ export const PUBLIC_KEY_PATTERN = '^12D3KooW[1-9A-HJ-NP-Za-km-z]{44}$';
 
 const SPEC = object({
   'key!': about(
-    "The site's public key: status.siteKey of its Hub object.",
+    'The public key with which the site identifies itself to the hub. The site shows this key in status.siteKey of its Hub object.',
     text(1, 64, PUBLIC_KEY_PATTERN),
   ),
   offlineToleranceSeconds: about(
-    'How long the site may be offline and still count as healthy.',
+    'How many seconds the site may be disconnected from the hub and still count as healthy.',
     orElse(OFFLINE_TOLERANCE_SECONDS, int32(0)),
   ),
 });
@@ -75,32 +75,44 @@ const SPEC = object({
 const STATUS = annotated(
   { 'x-kubernetes-preserve-unknown-fields': true },
   object({
-    version: about("The release of Skein on the site's leader.", text()),
+    version: about("The version of Skein that runs on the site's leader node.", text()),
     lastContactTime: about(
-      'When the connection ended. Absent while the site is connected.',
+      "When the site's last connection to the hub ended. Absent while the site is connected.",
       dateTime(),
     ),
     ratchet: about(
-      'Tells the site from its copies.',
+      'A counter and a random value that the site renews with the hub from time to time. They let the hub tell the real site from a clone or a restored backup, which has the same key.',
       object({ 'count!': int32(0), 'mark!': text() }),
     ),
     copy: about(
-      'A restored or copied cluster that has the key of this site, or had a former one, and is refused.',
+      'Present if the hub has refused another cluster that has this site\'s current or former key, such as a clone or a restored backup. If that cluster is the right one, run "skein fleet accept".',
       object({ 'mark!': text(), 'address!': text(), key: text() }),
     ),
-    formerKeys: about('The keys that the site has replaced.', list(text(1, 64), 2 * ROTATIONS_MAX)),
+    formerKeys: about(
+      'The public keys that the site used before its key was rotated.',
+      list(text(1, 64), 2 * ROTATIONS_MAX),
+    ),
     hubKey: about(
-      "After a rotation of the hub's key: the one that the site last connected to.",
+      "The hub's public key at the site's latest connection. Set only after the hub's key was rotated, to show whether the site has learned the new key.",
       text(),
     ),
     // `readmission` and `laterLabels` are set until the site has connected again.
     readmission: about(
-      'After a restore of the hub: whether the site may return.',
+      'Whether the site may connect again after the hub was restored from a backup. Pending: it is refused until you run "skein fleet accept". Accepted: you have accepted the site. LabelsAccepted: you have also accepted that its labels differ from status.laterLabels.',
       choice('Pending', 'Accepted', 'LabelsAccepted'),
     ),
-    laterLabels: about('Those that the Site had in a state that the hub has lost.', map(text())),
-    digests: about('Of each report, so that the site need not send it again.', map(text())),
-    refusedReports: about('Why the newest report of a section was not stored.', map(text())),
+    laterLabels: about(
+      "After the hub was restored from a backup: the newer labels that this Site had before the restore, as the site reports them. The site is refused until the Site's labels match these, or you accept the difference.",
+      map(text()),
+    ),
+    digests: about(
+      "A digest of each report that the site has sent, by the report's name, such as summary or bundles. The site does not send a report again while its digest is unchanged.",
+      map(text()),
+    ),
+    refusedReports: about(
+      "The site's reports that the hub has refused to store. Each key is a report's name, such as summary or bundles, and its value is the reason.",
+      map(text()),
+    ),
     conditions: FULL_CONDITIONS,
   }),
 );
@@ -109,10 +121,13 @@ export const SITES = declareCustomKind({
   name: 'sites.skein.io',
   kind: 'Site',
   schema: checked(
-    rootSchema('A cluster that has joined this hub. Deleting it revokes the site.', {
-      'spec!': SPEC,
-      status: STATUS,
-    }),
+    rootSchema(
+      "A cluster that has joined this hub, and that the hub manages. Deleting the Site revokes that cluster's access to the hub.",
+      {
+        'spec!': SPEC,
+        status: STATUS,
+      },
+    ),
     rule(
       'the name must be a DNS label such as shop-12, other than "hub"',
       `self.metadata.name.matches('${SITE_NAME_PATTERN}') && self.metadata.name != 'hub'`,
