@@ -40,7 +40,10 @@ export function addImageCommands(program: Command): void {
     'list [name]',
     'list the images of all nodes, with their sizes and the nodes that have them',
   )
-    .option('--pinned', 'only those from skein image load or a Bundle, which are never collected')
+    .option(
+      '--pinned',
+      'only pinned images: those from skein image load or a Bundle, which garbage collection never removes',
+    )
     .addOption(outputOption())
     .addHelpText(
       'after',
@@ -59,7 +62,7 @@ export function addImageCommands(program: Command): void {
     'load <file>',
     'load the images of a `docker save` archive (- for standard input) on this node; other nodes fetch them when a pod needs them',
   )
-    .option('--all-nodes', 'copy them to every node now')
+    .option('--all-nodes', 'copy the images to every node now')
     .addHelpText(
       'after',
       '\nPods use an image at once with a tag other than latest, or with imagePullPolicy: IfNotPresent.\nThe images are pinned: nodes keep them until skein image remove.',

@@ -46,14 +46,17 @@ export function withUpFlags(command: Command): Command {
       furtherCluster,
     )
     .option('--witness', 'a further host, named witness, which runs a witness without root')
-    .option('--witness-flag <flag...>', 'further flags for it, e.g. --witness-flag=--link=metered')
+    .option(
+      '--witness-flag <flag...>',
+      'further flags for the witness, e.g. --witness-flag=--link=metered',
+    )
     .option(
       '--flag <flag...>',
       'further flags for `skein up` on every host, e.g. --flag=--log-level=debug',
     )
     .option(
       '--ip-families <families>',
-      'of hosts, pods and Services: ipv4 (the default), dual or ipv6',
+      'the IP families of hosts, pods and Services: ipv4 (the default), dual or ipv6',
       oneOf('ipv4', 'dual', 'ipv6'),
     )
     .option(
@@ -62,7 +65,7 @@ export function withUpFlags(command: Command): Command {
     )
     .option(
       '--nat-kind <kind>',
-      'of all NAT routers: cone (the default), symmetric or one-to-one',
+      'the kind of all NAT routers: cone (the default), symmetric or one-to-one',
       oneOf(...NAT_KINDS),
     )
     .option('--program <path>', 'the `skein` that the hosts run (default: this one)', executable)
@@ -73,10 +76,14 @@ export function withUpFlags(command: Command): Command {
     )
     .option(
       '--containerd <[host=]path...>',
-      "another containerd than the machine's, for hosts that run containerd",
+      "the containerd program to run instead of the machine's, on hosts that run containerd",
       hostContainerd,
     )
-    .option('--dockerd <host=path...>', "another dockerd than the machine's", hostDockerd)
+    .option(
+      '--dockerd <host=path...>',
+      "the dockerd program that a host runs instead of the machine's",
+      hostDockerd,
+    )
     .option('--containerd-store <host...>', 'use the containerd image store (Docker 28 or newer)')
     .option(
       '--oci-runtime <name>',

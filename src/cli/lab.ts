@@ -211,7 +211,7 @@ function addFaultCommands(lab: Command): void {
     'mtu',
     "make a host's link lose large packets, as with a wrong MTU; prints the host's name",
   )
-    .argument('<host|leader>', 'whose link')
+    .argument('<host|leader>', 'the host whose link loses the packets')
     .argument('<bytes>', 'the largest IP packet that passes, 576 to 1499', wholeNumber)
     .action(async (host: string, bytes: number, { name }: Named) => {
       say(await (await load()).labMtu(name, host, bytes));
@@ -245,7 +245,7 @@ function addHostFaultCommands(lab: Command): void {
     say(await (await load()).labStall(name, host));
   });
   sub(lab, 'cpu', "limit a host's Skein process to a share of one core; prints the host's name")
-    .argument('<host|leader>', 'whose process')
+    .argument('<host|leader>', 'the host whose Skein process is limited')
     .argument('<percent>', 'the share, 1 to 100', percent)
     .action(async (host: string, share: number, { name }: Named) => {
       say(await (await load()).labCpu(name, host, share));
@@ -283,7 +283,7 @@ function addAccessCommands(lab: Command): void {
     'kubeconfig',
     'print a kubeconfig with a context for each host; also writes it to a file and reports the path',
   )
-    .option('--cluster <name>', 'of this cluster of the lab (default: main)')
+    .option('--cluster <name>', 'print the kubeconfig of this cluster of the lab (default: main)')
     .action(async ({ name, cluster }: Named & { cluster?: string }) => {
       const { text, path } = await (await load()).labKubeconfig(name, cluster);
       printSecret(text);

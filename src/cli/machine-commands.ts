@@ -30,9 +30,12 @@ type UninstallFlags = SettingFlags & Partial<Record<'yes' | 'force' | 'keepData'
 
 export function addMachineCommands(program: Command): void {
   localCommand(program, 'kubeconfig', "print an administrator's kubeconfig")
-    .option('--file <path>', 'merge it into this file instead')
+    .option('--file <path>', 'merge the kubeconfig into this file instead of printing it')
     .addOption(
-      new Option('--merge', 'add it to your ~/.kube/config, also under sudo').conflicts('file'),
+      new Option(
+        '--merge',
+        'add the cluster to your own ~/.kube/config, even under sudo',
+      ).conflicts('file'),
     )
     .option(
       '--server <url>',

@@ -248,7 +248,7 @@ function addTokenCommands(program: Command): void {
   localCommand(token, 'create', 'print a new join token')
     .option(
       '--ttl <duration>',
-      'how long it is valid: seconds, or 10m, 24h, 7d; at most 30d',
+      'how long the token is valid: seconds, or 10m, 24h, 7d; at most 30d',
       tokenLife,
       TTL_DEFAULT_SECONDS,
     )

@@ -66,7 +66,7 @@ function addRecover(program: Command): void {
     .option('--force', 'recover although a majority of the voters answers')
     .option(
       '--no-return',
-      'of two machines: never let the other one return by itself, because it is stolen or compromised',
+      'in a cluster of two machines: never let the other machine rejoin by itself, as when it is stolen or compromised',
     )
     .addOption(outputOption())
     .action(recover);

@@ -37,7 +37,7 @@ export function addRotateCommand(program: Command): void {
   const about =
     "replace the cluster's CA, the key of service account tokens and the cluster key of Secrets, while the cluster runs";
   const grace = new Option('--grace <duration>', 'how long the old CA and token key stay trusted');
-  const finish = new Option('--finish', 'end the grace of the running rotation now');
+  const finish = new Option('--finish', 'end the grace period of the running rotation now');
   const revoke = new Option(
     '--revoke',
     'replace the keys without any grace, also during a rotation: for keys in the wrong hands',

@@ -34,7 +34,7 @@ export function addUndeleteCommands(volume: Command): void {
     .action(list);
   clusterCommand(volume, 'undelete', 'bring a deleted local or replicated volume back as a claim')
     .argument('<volume>', 'the name of the volume, or <namespace>/<claim>')
-    .option('--to <namespace/claim>', 'the claim to create, instead of the one that it had')
+    .option('--to <namespace/claim>', "the claim to create, instead of the volume's former claim")
     .option('--replace', 'if that claim exists, delete it and its pods first')
     .option('--yes', 'do not ask')
     .action(undelete);

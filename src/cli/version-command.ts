@@ -18,7 +18,12 @@ export function addVersionCommand(program: Command): void {
   const about =
     "print the version of this command, and that of this machine's node or of the kubeconfig's server";
   clusterCommand(program, 'version', about)
-    .addOption(new Option('--client', 'ask no server').conflicts(TARGET_FLAGS))
+    .addOption(
+      new Option(
+        '--client',
+        'print only the version of this command, without contacting a server',
+      ).conflicts(TARGET_FLAGS),
+    )
     .addOption(outputOption())
     .addHelpText('after', '\nExit code: 1 if a flag names a server that does not tell its version.')
     .action(showVersions);

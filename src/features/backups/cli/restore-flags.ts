@@ -46,23 +46,39 @@ function addOptions(command: Command): void {
   command
     .option(
       '--repository <url>',
-      "rebuild a site, with volumes and images, from a schedule's repository",
+      'rebuild a whole cluster, with volumes and images, from the repository of a BackupSchedule',
     )
-    .option('--credentials <directory>', "a file for each key of the repository's Secret")
+    .option(
+      '--credentials <directory>',
+      "a directory with one file for each key of the repository's Secret, such as RESTIC_PASSWORD",
+    )
     .option(
       '--nodes <count>',
-      "place a site's volumes once so many nodes are Ready (default: 1)",
+      'with --repository: how many nodes must be Ready before the volumes are restored (default: 1)',
       nodeCount,
     )
-    .option('--keep-suspended', "do not resume a site's BackupSchedules; for a rehearsal")
+    .option(
+      '--keep-suspended',
+      'with --repository: leave the restored BackupSchedules suspended, as for a rehearsal',
+    )
     .option('--list', 'only list the runs of --repository, or of the running cluster')
     .option('--run <name>', 'the name or id of a run (default: the newest complete one)')
     .option('--schedule <name>', 'use the runs of this BackupSchedule')
-    .option('--storage-class <old=new>', 'give claims another class; repeatable', addClass)
+    .option(
+      '--storage-class <old=new>',
+      'restore claims of the old StorageClass with the new one; repeatable',
+      addClass,
+    )
     .option('-n, --namespace <name>', 'restore this namespace into the running cluster')
     .option('--claim <name>', 'restore only this claim of the namespace')
-    .option('--as <name>', 'another name for the claim, or else for the namespace')
-    .option('--keep-existing', 'add what an existing namespace lacks');
+    .option(
+      '--as <name>',
+      'a new name for the restored claim, or without --claim for the restored namespace',
+    )
+    .option(
+      '--keep-existing',
+      'restore into an existing namespace, and add only the objects that it lacks',
+    );
   withKubeconfig(command);
 }
 

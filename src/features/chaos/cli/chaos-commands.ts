@@ -12,7 +12,7 @@ export function addChaosCommands(program: Command): void {
   const stop = localCommand(
     chaos,
     'stop',
-    'end all faults, also without a quorum, and pause all experiments; exits with 1 if some may go on',
+    'end all faults, even without a quorum, and pause all experiments; exits with 1 if some faults may still be active',
   )
     .addOption(outputOption())
     .action(async (_flags, command: Command) => (await import('./chaos-stop.ts')).runStop(command));

@@ -12,7 +12,7 @@ const SITE_BUNDLES = 'sitebundles.skein.io' satisfies KindName;
 export function addHoldCommands(fleet: Command): void {
   const add = (name: string, summary: string, hold: boolean) =>
     clusterCommand(fleet, name, summary)
-      .argument('<bundle>', 'its name')
+      .argument('<bundle>', "the Bundle's name")
       .action((bundle: string, _flags, command: Command) => setHold(bundle, hold, command));
   add('hold', 'at a site: keep a Bundle as it is, whatever the hub assigns', true);
   add('release', 'at a site: let a held Bundle follow the hub again', false);

@@ -14,7 +14,7 @@ export function addImageFlags(command: Command): Command {
   return command
     .option(
       '--image <name>',
-      'also carry this image of the hub, under its own name, as charts need; may be repeated',
+      'also send this image from the hub to the sites, under its original name; needed for the images of a chart; may be repeated',
       repeated,
     )
     .option('--no-images', "let the sites pull the manifests' images themselves");

@@ -30,7 +30,7 @@ const HELP: HelpTable = {
     examples: { 'See which tokens still admit sites': 'skein fleet token list' },
   },
   'fleet token withdraw': {
-    summary: 'let a token admit no more sites',
+    summary: 'stop further sites from joining with a token',
     examples: { 'Withdraw a token by its id in the list': 'skein fleet token withdraw "$ID"' },
   },
   'fleet kubeconfig': {
@@ -92,7 +92,7 @@ const HELP: HelpTable = {
     examples: { 'See the changes at one site': 'skein fleet diff ./shop --at shop-7' },
   },
   'fleet pause': {
-    summary: 'let a roll-out reach no further site',
+    summary: 'pause a roll-out',
     group: 'Roll out, at the hub',
     argumentNames: ['bundles.skein.io'],
     examples: { 'Pause the Bundle shop': 'skein fleet pause shop' },

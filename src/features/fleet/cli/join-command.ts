@@ -38,7 +38,7 @@ export function addJoinCommands(fleet: Command): void {
     )
     .option(
       '--address <host[:port]>',
-      "dial this instead of the token's addresses; repeatable",
+      'connect to the hub at this address instead of those in the token; repeatable',
       addValues,
     )
     .option(

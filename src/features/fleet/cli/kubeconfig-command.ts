@@ -23,7 +23,7 @@ const SITES = 'sites.skein.io' satisfies KindName;
 export function addKubeconfigCommand(fleet: Command): void {
   withKubeconfig(fleet.command('kubeconfig'))
     .description("add a context for each site to your kubeconfig, with the hub context's user")
-    .argument('[site...]', 'default: all sites')
+    .argument('[site...]', 'the names of the sites to add (default: all sites)')
     .option('-l, --selector <labels>', 'only the sites with these labels')
     .option('--prefix <text>', "put this before each context's name")
     .action(addSiteContexts);

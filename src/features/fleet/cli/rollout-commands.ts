@@ -46,20 +46,29 @@ export function addRolloutCommands(fleet: Command): void {
   const load = () => import('./steer-rollout.ts');
   const steering = (verb: string, about: string) =>
     clusterCommand(fleet, `${verb} <bundle>`, `at a hub: ${about}`);
-  const pause = steering('pause', 'let a roll-out reach no further site');
+  const pause = steering('pause', 'pause a roll-out, so that it reaches no further site');
   pause.action(async (name: string) => (await load()).setPaused(pause, name, true));
   const resume = addWaitFlags(steering('resume', 'go on with a paused roll-out'));
   resume.action(async (name: string) => (await load()).setPaused(resume, name, false));
   const undo = addWaitFlags(steering('undo', 'return all sites to the previous good revision'));
-  undo.option('--yes', 'do not ask if sites are ahead of the hub');
+  undo.option(
+    '--yes',
+    'do not ask for confirmation if sites run a later revision than the hub knows, as after a restore',
+  );
   undo.action(async (name: string) => (await load()).undoRollout(undo, name));
 }
 
 function addApplyFlags(command: Command): Command {
   command
-    .option('--name <name>', "of the Bundle (default: the folder's)")
-    .option('-n, --namespace <name>', 'of the chart, and of objects that name none')
-    .option('--release-name <name>', 'of the chart; keeps the release when a Bundle is renamed')
+    .option('--name <name>', "the Bundle's name (default: the folder's name)")
+    .option(
+      '-n, --namespace <name>',
+      'the namespace for the chart, and for objects that specify none',
+    )
+    .option(
+      '--release-name <name>',
+      "the name of the chart's Helm release; set it to keep the release when a Bundle is renamed",
+    )
     .option(
       '--values <file>',
       'values for all sites, or with @berlin:file for one; may be repeated',

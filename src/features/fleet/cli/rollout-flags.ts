@@ -36,7 +36,11 @@ export function addRolloutFlags(command: Command): Command {
     .option('--soak <duration>', 'how long the sites of a wave have to stay ready', seconds)
     .option('--deadline <duration>', 'how long a site may take to become ready', seconds)
     .option('--tolerate <sites>', 'how many sites may fail, such as 2 or 10%', share)
-    .option('--on-failure <action>', 'undo or stop', oneOf('undo', 'stop'))
+    .option(
+      '--on-failure <action>',
+      'what to do if the roll-out fails: undo returns the sites to the last good revision, stop leaves them as they are',
+      oneOf('undo', 'stop'),
+    )
     .option('--retry', 'roll out an unchanged revision again')
     .option('--yes', 'confirm that sites lose the Bundle, or most of its objects or values')
     .addOption(
@@ -47,7 +51,10 @@ export function addRolloutFlags(command: Command): Command {
 
 /** Adds `--wait` and `--timeout`, and returns the command. */
 export function addWaitFlags(command: Command): Command {
-  const timeout = new Option('--timeout <duration>', 'wait, but at most so long (default: 1h)');
+  const timeout = new Option(
+    '--timeout <duration>',
+    'like --wait, with this time limit (default: 1h)',
+  );
   return command
     .option('--wait', 'show the progress, and exit with 1 if the roll-out or a site fails')
     .addOption(timeout.argParser(seconds).implies({ wait: true }));

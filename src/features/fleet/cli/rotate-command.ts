@@ -14,7 +14,11 @@ export function addRotateCommands(fleet: Command): void {
     '--finish',
     'put the prepared key in use; repeat it to see which sites have yet to follow',
   );
-  localCommand(rotate, 'hub', 'at the hub: prepare its next key, for a backup before --finish')
+  localCommand(
+    rotate,
+    'hub',
+    "at the hub: prepare the hub's next key; make a backup, then put the key in use with --finish",
+  )
     .addOption(finish.conflicts('revoke'))
     .option(
       '--revoke',

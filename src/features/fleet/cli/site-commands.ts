@@ -18,9 +18,9 @@ export function addSiteCommands(fleet: Command): void {
   clusterCommand(
     fleet,
     'accept [site]',
-    'admit a site that is refused since it or the hub was restored',
+    'admit a site that the hub refuses because the site or the hub was restored',
   )
-    .option('--all', 'after a restore of the hub: all sites that wait')
+    .option('--all', 'after a restore of the hub: admit all sites that wait to be accepted')
     .option(
       '--key <public key>',
       'admit a cluster that has no Site, or a replaced key; the events of the hub name its key',
@@ -30,7 +30,7 @@ export function addSiteCommands(fleet: Command): void {
   clusterCommand(
     fleet,
     'announce <address...>',
-    'tell all sites further addresses of this hub',
+    'send additional addresses of this hub to all sites',
   ).action(async (addresses: string[], _flags, command: Command) =>
     sayOutcome(await callMembership(nodeToChange(command), 'announce', { addresses })),
   );

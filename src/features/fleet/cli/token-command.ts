@@ -18,11 +18,11 @@ export function addTokenCommand(fleet: Command): void {
   const about = 'make this cluster a hub, and print a token with which a site joins it';
   const token = clusterCommand(fleet, 'token', about)
     .addOption(
-      new Option('--ttl <duration>', 'how long it is valid')
+      new Option('--ttl <duration>', 'how long the token is valid')
         .argParser(seconds)
         .default(86_400, '24h'),
     )
-    .option('--uses <count>', 'how many sites it admits', wholeNumber, 1)
+    .option('--uses <count>', 'how many sites can join with the token', wholeNumber, 1)
     .option(
       '--address <host[:port]>',
       "where sites reach the hub; repeatable (default: the announced addresses, or the replicas')",
@@ -44,7 +44,7 @@ export function addTokenCommand(fleet: Command): void {
   clusterCommand(token, 'list', 'list the tokens, without their secrets')
     .addOption(outputOption())
     .action(listTokens);
-  clusterCommand(token, 'withdraw <id>', 'let a token admit no more sites').action(
+  clusterCommand(token, 'withdraw <id>', 'stop further sites from joining with a token').action(
     async (id: string, _flags, command: Command) =>
       sayOutcome(await callMembership(nodeToChange(command), 'withdraw', { id })),
   );

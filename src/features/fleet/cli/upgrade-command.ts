@@ -6,7 +6,7 @@ import { addRolloutFlags } from './rollout-flags.ts';
 
 const HELP = `
 Give one package for each architecture. The hub and each site must trust its key ("skein upgrade keys").
-A failure stops the roll-out and undoes nothing; only the failed node returns by itself.
+A failure stops the roll-out and undoes nothing; only the failed node rolls back by itself.
 A site is ready once its nodes have the version. --wait names the sites whose witness was left out.`;
 
 /** Adds the command to `fleet`. */
@@ -26,7 +26,7 @@ export function addUpgradeCommand(fleet: Command): void {
       'how long each node may take to become healthy (default: 5m)',
       seconds,
     )
-    .option('--allow-downgrade', 'accept a package that is older than a node')
+    .option('--allow-downgrade', 'install the package even on nodes that run a newer version')
     .addOption(undo.conflicts(['to', 'undoTime', 'stable', 'healthTimeout', 'allowDowngrade']))
     .addHelpText('after', HELP)
     .action(async (paths: string[], _flags: unknown, command: Command) =>

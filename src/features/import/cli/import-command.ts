@@ -9,8 +9,11 @@ export function addImportCommand(program: Command): void {
     .requiredOption('--kubeconfig <path>', 'the kubeconfig of the old cluster')
     .option('--context <name>', 'the context of the old cluster in that file')
     .option('--to-kubeconfig <path>', "Skein's kubeconfig, in place of this machine's node")
-    .option('--to-context <name>', "Skein's context")
-    .option('--apply', 'copy the objects and the data of claims, or catch up')
+    .option('--to-context <name>', 'the kubeconfig context of the Skein cluster')
+    .option(
+      '--apply',
+      'copy the objects and the data of claims; when repeated, copy what has changed',
+    )
     .option('--copy-image <image>', 'an image with busybox, for the pods that read the old volumes')
     .addOption(outputOption())
     .action(async (_flags, command) => (await import('../command.ts')).runImport(command));

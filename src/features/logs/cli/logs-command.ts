@@ -18,7 +18,7 @@ export function addLogsCommand(program: Command): void {
     .option('-l, --selector <labels>', 'only pods with these labels, such as app=shop')
     .option('-c, --container <name>', 'only this container')
     .option('--since <when>', 'from a time such as 12h (ago) or 2027-01-31T03:00:00Z', moment)
-    .option('--until <when>', 'up to such a time', moment)
+    .option('--until <when>', 'up to this time, in the same format as --since', moment)
     .option('--grep <pattern>', 'only lines that match, as with grep -E', onlyPattern)
     .option('-i, --ignore-case', 'let --grep match upper and lower case alike')
     .option('--tail <lines>', 'only the last lines of the result', wholeNumber)

@@ -38,7 +38,7 @@ function addUpgradeCommands(program: Command): void {
       [...SETTINGS, 'undo', 'finish', 'cancel'].filter((other) => other !== name),
     );
   const about =
-    'install a signed Debian package or rpm on all nodes, one at a time; a node that does not come back healthy returns by itself';
+    'install a signed Debian package or rpm on all nodes, one at a time; a node that does not come back healthy rolls back to its old version';
   const upgrade = clusterCommand(program, 'upgrade [package...]', about)
     .addOption(
       duration('soak', 'how long --undo stays possible').default(DEFAULT_SECONDS.soak, '24h'),
@@ -55,9 +55,11 @@ function addUpgradeCommands(program: Command): void {
         '5m',
       ),
     )
-    .option('--allow-downgrade', 'accept a package that is older than a node')
+    .option('--allow-downgrade', 'install the package even on nodes that run a newer version')
     .addOption(action('undo', 'return the nodes to the versions that they had before'))
-    .addOption(action('finish', 'end the soak time now, and with it the way back'))
+    .addOption(
+      action('finish', 'complete the upgrade now; after that, --undo is no longer possible'),
+    )
     .addOption(action('cancel', 'give up an upgrade that has not changed a node yet'))
     .option('--no-wait', 'return as soon as the cluster has the request')
     .addHelpText('after', HELP)

@@ -36,13 +36,13 @@ export function addVolumeCommands(program: Command): void {
     'compare the copies of a volume, also while it is in use; fails unless they are equal',
   )
     .argument('<volume>', 'the name of the volume, or <namespace>/<claim>')
-    .option('--no-wait', 'only start it; skein volume list shows the result')
+    .option('--no-wait', 'only start the scrub; skein volume list shows the result')
     .addOption(outputOption())
     .action(scrub);
   clusterCommand(
     volume,
     'choose',
-    'go on with one copy of a volume that is in doubt, has no usable copy in sync, or whose copies differ; the other copies are overwritten',
+    'keep one copy of a replicated volume and overwrite the others; for a volume whose newest copy is not known, that has no usable copy in sync, or whose copies differ',
   )
     .argument('<volume>', 'the name of the volume, or <namespace>/<claim>')
     .argument('[node]', 'the node of the copy; without it, only show what each choice would lose')

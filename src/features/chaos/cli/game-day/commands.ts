@@ -19,17 +19,21 @@ export function addGameDayCommands(chaos: Command): void {
   gameDayCommand(
     chaos,
     'try',
-    "cut off a workload's node, kill a pod and the leader, cut and delay its dependencies; say what would fix it",
+    'test a workload: cut off its node, kill one of its pods, kill the leader, cut and delay its dependencies; then suggest fixes',
   )
     .argument('<workload>', 'deployment/<name>, statefulset/<name> or daemonset/<name>')
-    .argument('[name]', 'its name, if the first word is only the kind')
+    .argument('[name]', "the workload's name, if the first argument is only the kind")
     .option('--print', 'print the GameDay instead of running it')
     .option(
       '--skip <faults>',
       'leave out node, pod, leader, dependencies or a fault by its name; separated by commas',
       collectWords,
     )
-    .option('--dependency <service>', 'a further Service that it calls; may be repeated', collect)
+    .option(
+      '--dependency <service>',
+      'another Service that the workload calls; may be repeated',
+      collect,
+    )
     .option(
       '--path <path>',
       'the HTTP path to request (default: that of its readiness probe, or /)',
@@ -75,9 +79,9 @@ function gameDayCommand(chaos: Command, name: string, about: string): Command {
       .option('--keep', 'do not delete the finished GameDay')
       .option(
         '--logs',
-        "quote dead containers' last lines (default, unless the variable CI is set)",
+        'put the last log lines of dead containers into the report (default, unless the variable CI is set)',
       )
-      .option('--no-logs', 'quote nothing, for a report that others will read')
+      .option('--no-logs', 'leave log lines out of the report, as when others will read it')
       // Commander exits with 1 for a bad flag, but here 1 means that the GameDay did not pass.
       .exitOverride(({ exitCode }) => process.exit(exitCode === 0 ? 0 : EXIT_CODES.noVerdict))
   );
