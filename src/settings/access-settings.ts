@@ -128,12 +128,21 @@ export const ACCESS_SETTINGS = {
     'file with an AuthorizationConfiguration, in place of --authorization-mode; reloaded when it changes',
     path,
   ),
-  authorizationWebhookConfigFile: optional('kubeconfig of the authorizer Webhook', path),
+  authorizationWebhookConfigFile: optional(
+    'kubeconfig of the authorization webhook, for the authorization mode Webhook',
+    path,
+  ),
   authorizationWebhookVersion: reviewVersion(
     'version of the SubjectAccessReviews that the webhook is sent',
   ),
-  authorizationWebhookCacheAuthorizedTtl: timeToLive("the webhook's consent is cached", '5m'),
-  authorizationWebhookCacheUnauthorizedTtl: timeToLive("the webhook's refusal is cached", '30s'),
+  authorizationWebhookCacheAuthorizedTtl: timeToLive(
+    'an answer of the authorization webhook that allows a request is cached',
+    '5m',
+  ),
+  authorizationWebhookCacheUnauthorizedTtl: timeToLive(
+    'an answer of the authorization webhook that does not allow a request is cached',
+    '30s',
+  ),
   authenticationConfig: optional(
     'file with an AuthenticationConfiguration, in place of the --oidc flags; reloaded when it changes',
     path,
@@ -151,13 +160,15 @@ export const ACCESS_SETTINGS = {
     path,
   ),
   requestheaderAllowedNames: names(
-    "common names of the proxies' certificates (all, if there are none)",
+    'common names that the client certificate of an authenticating proxy may have (any name, if none is given)',
     text,
   ),
   requestheaderUsernameHeaders: names('headers in which a proxy names the user'),
   requestheaderUidHeaders: names("headers with the user's UID"),
   requestheaderGroupHeaders: names("headers with the user's groups"),
-  requestheaderExtraHeadersPrefix: names("prefixes of headers with the user's extras"),
+  requestheaderExtraHeadersPrefix: names(
+    "prefixes of the headers in which an authenticating proxy sends the user's extra attributes",
+  ),
   admissionControlConfigFile: optional(
     'file with an AdmissionConfiguration, for the defaults and exemptions of Pod Security',
     path,

@@ -121,7 +121,7 @@ export const SETTINGS = {
     read: whole(1, 65_535),
   },
   meshPort: {
-    describe: 'TCP port of the mesh between nodes',
+    describe: 'TCP port for the encrypted connections between Skein nodes (the mesh)',
     ...byDefault(7946),
     read: whole(1, 65_535),
   },
@@ -258,7 +258,7 @@ export const SETTINGS = {
   },
   link: {
     describe:
-      'metered: this node pays for its traffic, and is probed less often: a power loss or a cut link is noticed after 21 s instead of 2.5 s. It becomes a voter only if the cluster has no three other nodes, and saves nothing while it is one',
+      'metered: this node pays for its traffic, and is probed less often: a power loss or a cut link is noticed after 21 s instead of 2.5 s. The node becomes a voter (counts for the quorum) only if fewer than three other nodes are available, and saves no traffic while it is a voter',
     ...byDefault('normal'),
     read: oneOf('normal', 'metered'),
   },

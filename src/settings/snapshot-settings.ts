@@ -13,7 +13,7 @@ export const SNAPSHOT_SETTINGS = {
     read: onOrOff,
   },
   snapshotInterval: {
-    describe: 'time between two snapshots',
+    describe: "time between two snapshots of the cluster's state",
     ...byDefault('12h'),
     read: (value: unknown): string =>
       (readDuration(duration(value)) ?? 0) >= INTERVAL_MS_MIN
@@ -27,7 +27,7 @@ export const SNAPSHOT_SETTINGS = {
   },
   /** Empty: in the data directory. */
   snapshotDir: {
-    describe: 'folder of the snapshots',
+    describe: "folder in which this node keeps its snapshots of the cluster's state",
     shownDefault: 'snapshots in the data directory',
     fallback: () => '',
     read: orEmpty(path),
