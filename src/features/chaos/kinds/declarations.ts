@@ -73,7 +73,8 @@ const KINDS: Readonly<Record<ChaosKind, KindSchema>> = {
     columns: ACTING,
   },
   NetworkChaos: {
-    description: 'Disturbs the packets of pods.',
+    description:
+      'Delays, drops, duplicates or corrupts the network packets of pods, limits their bandwidth, or cuts them off.',
     spec: faults.NETWORK_CHAOS,
     columns: ACTING,
   },
@@ -93,7 +94,8 @@ const KINDS: Readonly<Record<ChaosKind, KindSchema>> = {
     columns: TIMED,
   },
   IOChaos: {
-    description: 'Disturbs the file operations of containers.',
+    description:
+      'Delays or fails the file operations of containers on a volume, or falsifies the data or attributes of files.',
     spec: faults.IO_CHAOS,
     columns: ACTING,
   },
@@ -103,7 +105,8 @@ const KINDS: Readonly<Record<ChaosKind, KindSchema>> = {
     columns: TIMED,
   },
   Schedule: {
-    description: 'Creates an experiment, a Workflow or a GameDay again and again.',
+    description:
+      'Creates a chaos experiment, a Workflow or a GameDay repeatedly, on a cron schedule.',
     spec: SCHEDULE,
     columns: { Schedule: '.spec.schedule', Type: '.spec.type', Last: '.status.time', ...VERDICT },
   },
@@ -114,7 +117,8 @@ const KINDS: Readonly<Record<ChaosKind, KindSchema>> = {
     hasStatusSubresource: true,
   },
   StatusCheck: {
-    description: 'Checks an application over HTTP.',
+    description:
+      'Checks an application with HTTP requests, and pauses or aborts the chaos experiments that it guards once failureThreshold checks in a row have failed.',
     spec: STATUS_CHECK,
     columns: {
       Completed: condition('Completed'),
@@ -124,14 +128,16 @@ const KINDS: Readonly<Record<ChaosKind, KindSchema>> = {
     hasStatusSubresource: true,
   },
   NodeChaos: {
-    description: 'Disturbs nodes.',
+    description:
+      'Injects a fault into whole nodes, or into Skein or the container runtime on them: for example a killed process, a network partition, a full disk or a reboot.',
     spec: NODE_CHAOS,
     columns: ACTING,
     hasStatusSubresource: true,
     isClusterScoped: true,
   },
   GameDay: {
-    description: 'Runs faults against a steady state, and gives a verdict.',
+    description:
+      'Injects a series of faults while probes measure an application, and reports whether the application stayed healthy.',
     spec: GAME_DAY,
     columns: {
       Phase: '.status.phase',
@@ -141,13 +147,15 @@ const KINDS: Readonly<Record<ChaosKind, KindSchema>> = {
     hasStatusSubresource: true,
   },
   ExperimentRecord: {
-    description: 'The targets that an experiment has chosen and hit. Only Skein writes it.',
+    description:
+      'Records the targets that a chaos experiment has chosen, and into which it has injected its fault. Only Skein writes this object.',
     spec: anything,
     columns: {},
     isClusterScoped: true,
   },
   Injection: {
-    description: "One node's part of an experiment. Only Skein writes it.",
+    description:
+      "Assigns one node its part of a chaos experiment's fault. Only Skein writes this object.",
     spec: object({ 'nodeName!': string }),
     columns: {
       Node: '.spec.nodeName',

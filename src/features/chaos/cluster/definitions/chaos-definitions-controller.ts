@@ -16,7 +16,7 @@ import { CHAOS_LOADERS } from '../../kinds/index.ts';
 import { EDIT_ROLE, ensureEditRole } from './edit-role.ts';
 
 /** The revision of the definitions. It must be raised in every release that changes them. */
-export const REVISION = 2;
+export const REVISION = 3;
 
 const NAME = 'chaos-definitions';
 

@@ -27,11 +27,20 @@ const EMBEDDED = {
 };
 
 export const SCHEDULE = object({
-  'schedule!': about('A cron schedule in UTC, or an interval such as @every 5m.', string),
-  'type!': about('The kind to create. Its spec is in the field of that name.', string),
+  'schedule!': about(
+    'When runs are created: a cron schedule, or an interval such as @every 5m. Times are in UTC, unless the schedule begins with a time zone, as in CRON_TZ=Asia/Tokyo.',
+    string,
+  ),
+  'type!': about(
+    "The kind of object that each run creates, such as PodChaos, Workflow or GameDay. Put that object's spec into the field of the same name, such as spec.podChaos.",
+    string,
+  ),
   concurrencyPolicy: orElse('Forbid', choice('Forbid', 'Allow')),
   // Unfinished runs are always kept. Default: 1, and 10 for GameDays.
-  historyLimit: about('How many finished runs are kept.', int32(1)),
+  historyLimit: about(
+    'How many finished runs of this Schedule are kept. Default: 1, or 10 for GameDays.',
+    int32(1),
+  ),
   // A run that could not start within this time is skipped. By default it starts late instead.
   startingDeadlineSeconds: v.nullable(integer(1)),
   ...EMBEDDED,
@@ -51,10 +60,13 @@ export const BRANCH = object({ 'target!': string, expression: string });
 export const TEMPLATE = object({
   'name!': string,
   'templateType!': about(
-    'Serial, Parallel, Suspend, Task, Schedule, StatusCheck, or a kind of experiment.',
+    'What this step of the Workflow does: Serial, Parallel, Suspend, Task, Schedule, StatusCheck, or the kind of a chaos experiment, such as PodChaos.',
     string,
   ),
-  deadline: about('The duration after which the step and those below it end.', string),
+  deadline: about(
+    'The time, such as 5m, after which this step of the Workflow ends, together with all its child steps.',
+    string,
+  ),
   children: strings,
   task: TASK,
   conditionalBranches: list(BRANCH),
@@ -66,7 +78,10 @@ export const TEMPLATE = object({
 });
 
 export const WORKFLOW = object({
-  'entry!': about('The name of the first template.', string),
+  'entry!': about(
+    'The name of the template in spec.templates with which the Workflow starts.',
+    string,
+  ),
   'templates!': list(TEMPLATE),
 });
 
@@ -84,6 +99,11 @@ export const STATUS_CHECK = object({
     method: orElse('GET', choice('GET', 'POST')),
     headers: map(strings),
     body: string,
-    'criteria!': object({ 'statusCode!': about('A code or a range, such as 200-299.', string) }),
+    'criteria!': object({
+      'statusCode!': about(
+        'The HTTP status code, or a range of codes such as 200-299, with which a request counts as a success.',
+        string,
+      ),
+    }),
   }),
 });

@@ -28,7 +28,7 @@ export type TimeChaosSpec = Spec<typeof TIME_CHAOS>;
 const ON_PODS = {
   ...POD_SELECTOR,
   duration,
-  remoteCluster: about('Not supported.', string),
+  remoteCluster: about('Not supported: Skein runs experiments only in its own cluster.', string),
 };
 const ON_CONTAINERS = { ...ON_PODS, containerNames: strings };
 
@@ -42,7 +42,10 @@ const correlation = orElse('0', string);
 export const POD_CHAOS = object({
   ...ON_CONTAINERS,
   'action!': choice('pod-kill', 'pod-failure', 'container-kill'),
-  gracePeriod: about('For pod-kill, in seconds. Default: 0.', natural),
+  gracePeriod: about(
+    'For the action pod-kill: the grace period, in seconds, with which the pods are deleted. Default: 0.',
+    natural,
+  ),
 });
 
 /** Percentages are decimal numbers in strings, from 0 to 100. */
@@ -51,8 +54,14 @@ export const NETWORK_CHAOS = object({
   'action!': choice('netem', 'delay', 'loss', 'duplicate', 'corrupt', 'partition', 'bandwidth'),
   // The direction is relative to the selected pods: `to` affects the packets that they send.
   direction: orElse('to', choice('to', 'from', 'both')),
-  target: about('The pods at the other end.', object(POD_SELECTOR)),
-  externalTargets: about('Addresses, ranges or names at the other end.', strings),
+  target: about(
+    'Limits the fault to the traffic between the pods in spec.selector and the pods selected here. Without target and externalTargets, all traffic is affected.',
+    object(POD_SELECTOR),
+  ),
+  externalTargets: about(
+    'Limits the fault to the traffic between the pods in spec.selector and these IP addresses, CIDR blocks or fully qualified DNS names, each with an optional port. At most 100 entries.',
+    strings,
+  ),
   device: string,
   targetDevice: string,
   delay: object({
@@ -94,7 +103,10 @@ export const STRESS_CHAOS = object({
 export const DNS_CHAOS = object({
   ...ON_CONTAINERS,
   'action!': choice('error', 'random'),
-  patterns: about('The names that fail, such as shop.*. Default: all.', strings),
+  patterns: about(
+    'The DNS names whose lookups are affected, such as shop.*. In a pattern, ? matches one character, and a final * matches any ending. Default: all names.',
+    strings,
+  ),
 });
 
 /** A list of name-value pairs. `httpChaosRules` checks that each item has exactly two strings. */
@@ -116,7 +128,10 @@ export const HTTP_CHAOS = object({
     path: string,
     method: string,
     code: int32(),
-    body: about('In Base64.', string),
+    body: about(
+      'The body that replaces the body of the request or response, encoded in base64.',
+      string,
+    ),
     queries: stringMap,
     headers: stringMap,
   }),
@@ -139,7 +154,10 @@ const time = object({ 'sec!': integer(), 'nsec!': integer() });
 export const IO_CHAOS = object({
   ...ON_CONTAINERS,
   'action!': choice('latency', 'fault', 'attrOverride', 'mistake'),
-  'volumePath!': about('Where the volume is mounted in the container.', string),
+  'volumePath!': about(
+    'The path in the container at which the volume is mounted. The fault affects the files of that volume.',
+    string,
+  ),
   path: string,
   methods: strings,
   percent: orElse(100, int32(0, 100)),
@@ -168,6 +186,9 @@ export const IO_CHAOS = object({
 
 export const TIME_CHAOS = object({
   ...ON_CONTAINERS,
-  'timeOffset!': about('Added to the clocks, such as -10m.', string),
+  'timeOffset!': about(
+    'The time that is added to the clocks of the containers, such as 1h or -10m.',
+    string,
+  ),
   clockIds: orElse(['CLOCK_REALTIME'], strings),
 });

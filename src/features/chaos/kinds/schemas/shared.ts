@@ -43,13 +43,13 @@ export const stringMap = map(string);
 export const anything = anyObject();
 
 export const duration = about(
-  'How long it lasts, such as 30s. Default: until it is deleted.',
+  'How long the fault or check lasts, such as 30s. Default: no time limit. For pod-kill and container-kill, this is how long to wait for a target, by default one minute.',
   string,
 );
 
 export const POD_SELECTOR = {
   'selector!': about(
-    'The pods to choose from. Default: all in the namespace of the experiment.',
+    "Selects the candidate pods, from which the field mode chooses. Default: all pods in the experiment's namespace.",
     object({
       namespaces: strings,
       labelSelectors: stringMap,
@@ -64,6 +64,12 @@ export const POD_SELECTOR = {
       pods: map(strings),
     }),
   ),
-  'mode!': about('How many of the matches are chosen.', choice(...SELECTOR_MODES)),
-  value: about('The number or percentage for the mode.', string),
+  'mode!': about(
+    'How many of the pods that match the selector are chosen: one, all, the number in the field value (fixed), the percentage in value (fixed-percent), or a random percentage up to value (random-max-percent).',
+    choice(...SELECTOR_MODES),
+  ),
+  value: about(
+    'The number of pods for the mode fixed, or the percentage of pods for the modes fixed-percent and random-max-percent. Write it as a string without a percent sign, such as "2".',
+    string,
+  ),
 };

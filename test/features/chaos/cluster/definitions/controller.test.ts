@@ -74,5 +74,5 @@ t.test('chaos definitions: the leader installs them once the level allows it', a
 t.test('chaos definitions: a change after a release needs a new revision', async (t) => {
   const text = canonicalJson(ALL_CHAOS_KINDS.map(preinstalled));
   const digest = createHash('sha256').update(text).digest('hex').slice(0, 12);
-  t.same([REVISION, digest], [2, 'c1a535aaa8d6'], 'or existing clusters keep the old ones');
+  t.same([REVISION, digest], [3, 'f2b651f20c73'], 'or existing clusters keep the old ones');
 });
