@@ -37,14 +37,20 @@ const int64 = annotated(
   { type: 'integer', format: 'int64' },
   v.custom<number | bigint>((value) => typeof value === 'bigint' || Number.isInteger(value)),
 );
-const driver = about('The CSI driver; replicated.skein.io for replicated volumes.', string);
+const driver = about(
+  "The name of the CSI driver that takes the snapshots. For Skein's replicated volumes it is replicated.skein.io.",
+  string,
+);
 const deletionPolicy = about(
-  'Whether the content and its data are deleted with the VolumeSnapshot.',
+  "Whether the VolumeSnapshotContent and the snapshot's data are deleted (Delete) or kept (Retain) when the VolumeSnapshot is deleted.",
   choice('Delete', 'Retain'),
 );
-const readyToUse = about('True once a claim can be restored from it.', flag);
+const readyToUse = about(
+  'True once a PersistentVolumeClaim can be restored from this snapshot.',
+  flag,
+);
 const error = about(
-  'What keeps it from being ready. Attempts go on.',
+  'The error that keeps this snapshot from becoming ready. The operation that failed is retried.',
   object({ message: string, time }),
 );
 
@@ -76,20 +82,32 @@ export const SNAPSHOT_KIND = declareCustomKind({
             string,
           ),
           volumeSnapshotContentName: about(
-            'An existing content that names this VolumeSnapshot.',
+            'The name of an existing VolumeSnapshotContent to bind to. Its spec.volumeSnapshotRef must name this VolumeSnapshot.',
             string,
           ),
         }),
       ),
-      volumeSnapshotClassName: about("Default: the default class of the claim's driver.", text(1)),
+      volumeSnapshotClassName: about(
+        "The name of the VolumeSnapshotClass for this snapshot. Default: the default class of the driver that provides the claim's volume.",
+        text(1),
+      ),
     }),
     status: object({
-      boundVolumeSnapshotContentName: about('The content that holds its data.', string),
-      creationTime: about('The moment whose data it has.', time),
+      boundVolumeSnapshotContentName: about(
+        "The name of the VolumeSnapshotContent that holds this snapshot's data.",
+        string,
+      ),
+      creationTime: about("The point in time that this snapshot's data shows.", time),
       readyToUse,
-      restoreSize: about('The least size of a claim that is restored from it.', intOrString),
+      restoreSize: about(
+        'The minimum size of a PersistentVolumeClaim that is restored from this snapshot.',
+        intOrString,
+      ),
       error,
-      volumeGroupSnapshotName: about('The group snapshot that it is part of.', string),
+      volumeGroupSnapshotName: about(
+        'The name of the VolumeGroupSnapshot to which this snapshot belongs.',
+        string,
+      ),
     }),
   }),
   columns: columnsOf(
@@ -122,24 +140,36 @@ const CONTENT_SPEC = object({
       snapshotHandle: about("The driver's name of a snapshot that exists.", string),
     }),
   ),
-  sourceVolumeMode: about('The volumeMode of the source.', string),
-  volumeSnapshotClassName: about('The class with which it was taken.', string),
+  sourceVolumeMode: about(
+    'The volumeMode of the volume from which this snapshot was taken.',
+    string,
+  ),
+  volumeSnapshotClassName: about(
+    'The name of the VolumeSnapshotClass with which this snapshot was taken.',
+    string,
+  ),
   'volumeSnapshotRef!': about(
-    'The only VolumeSnapshot that may use it.',
+    'The only VolumeSnapshot that may be bound to this VolumeSnapshotContent.',
     annotated({ 'x-kubernetes-map-type': 'atomic' }, SNAPSHOT_REFERENCE),
   ),
 });
 
 const CONTENT_STATUS = object({
   snapshotHandle: about("The driver's name of the snapshot.", string),
-  creationTime: about('The moment whose data it has, in nanoseconds since 1970.', int64),
+  creationTime: about(
+    "The point in time that this snapshot's data shows, in nanoseconds since 1970.",
+    int64,
+  ),
   readyToUse,
   restoreSize: about(
-    'The least size of a restored volume, in bytes.',
+    'The minimum size, in bytes, of a volume that is restored from this snapshot.',
     annotated({ format: 'int64' }, integer(0)),
   ),
   error,
-  volumeGroupSnapshotHandle: about("The driver's name of its group snapshot.", string),
+  volumeGroupSnapshotHandle: about(
+    "The driver's name of the group snapshot to which this snapshot belongs.",
+    string,
+  ),
 });
 
 export const CONTENT_KIND = declareCustomKind({
@@ -148,7 +178,7 @@ export const CONTENT_KIND = declareCustomKind({
   kind: 'VolumeSnapshotContent',
   shortNames: ['vsc', 'vscs'],
   schema: rootSchema(
-    'The stored data of a VolumeSnapshot, as a PersistentVolume is that of a claim.',
+    'The stored data of a VolumeSnapshot. It relates to the VolumeSnapshot as a PersistentVolume relates to its claim.',
     {
       'spec!': checked(CONTENT_SPEC, immutableOnceSet('sourceVolumeMode')),
       status: CONTENT_STATUS,

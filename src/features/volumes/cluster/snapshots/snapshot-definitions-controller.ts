@@ -37,7 +37,7 @@ import {
 } from '../../kinds/snapshot.ts';
 
 /** Counts the released changes of kinds/snapshot-definitions.ts. */
-export const REVISION = 1;
+export const REVISION = 2;
 
 const NAME = 'snapshot-definitions';
 /** The name of the VolumeSnapshotClass, and also of the built-in StorageClass. */

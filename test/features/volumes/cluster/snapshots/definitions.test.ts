@@ -76,7 +76,7 @@ t.test('snapshot definitions: they are valid, and a change needs a new revision'
   t.teardown(() => cluster.stop());
   await t.resolves(cluster.apply(structuredClone(DEFINITIONS)));
   const digest = createHash('sha256').update(canonicalJson(DEFINITIONS)).digest('hex');
-  t.same([REVISION, digest.slice(0, 12)], [1, 'cc7d686b7295']);
+  t.same([REVISION, digest.slice(0, 12)], [2, '7cc01cf60932']);
 });
 
 t.test('snapshot definitions: a snapshot has one source, which cannot change', async (t) => {
