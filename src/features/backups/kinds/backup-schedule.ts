@@ -49,7 +49,7 @@ const VOLUMES = object({
     }),
   ),
   snapshots: about(
-    'Whether volumes are read from a temporary snapshot or copy, so that each backup shows one instant. To finish the copy of a local volume, its pods are frozen for up to 10 seconds. If false, the live files are read.',
+    'Whether volumes are read from a temporary snapshot or copy, so that the backup of each volume shows one instant. To finish the copy of a local volume, its pods are frozen for up to 10 seconds. A local volume is read without a copy if pre hooks have prepared it. If false, the live files are read.',
     orElse(true, flag),
   ),
 });
@@ -118,7 +118,7 @@ const STATUS = object({
     list(text()),
   ),
   unreadableSince: about(
-    'When a trial restore or a Restore first failed to read a backup. While this is set, no old backups are removed, and every backup ends with a trial restore. Cleared when a trial passes.',
+    'When a trial restore or a Restore first failed to read a backup. While this is set, every backup includes a trial restore, and removes old backups only if that trial passes. Cleared when a trial passes.',
     time,
   ),
   // If this repository goes missing, as when its disk is not mounted, it is not created again.

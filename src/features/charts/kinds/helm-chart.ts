@@ -210,7 +210,7 @@ const ATTEMPT = object({
   // Set once `objects` lists the revision that helm is about to deploy.
   isPlanned: flag,
   held: about(
-    'Present while an upgrade waits for you to confirm a large removal. It lists the objects that would be deleted, and the token to put into the annotation skein.io/confirm-removal.',
+    "Present while an upgrade waits for you to confirm a large removal. It lists the objects that would be deleted, and the token to put into this HelmChart's annotation skein.io/confirm-removal.",
     object({ 'token!': text(), 'objects!': list(text()) }),
   ),
   fault: FAULT,

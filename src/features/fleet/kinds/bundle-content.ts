@@ -52,7 +52,7 @@ const FILE = checked(
 
 export const CONTENT_FIELDS = {
   namespace: about(
-    'The namespace at each site for the Helm chart, and for objects that specify no namespace. It is created if it is missing. Default: "default", or in an overlay the Bundle\'s namespace.',
+    'The namespace at each site for the Helm chart, and for objects that specify no namespace. It is created if it is missing. Default: "default". An overlay inherits spec.content.namespace.',
     text(1, 63, '^[a-z0-9]([-a-z0-9]*[a-z0-9])?$'),
   ),
   files: about(
@@ -64,7 +64,7 @@ export const CONTENT_FIELDS = {
     BASE64,
   ),
   releaseName: about(
-    "The name of the chart's Helm release at each site. Default: the Bundle's name, or in an overlay the Bundle's release name.",
+    "The name of the chart's Helm release at each site. Default: the Bundle's name. An overlay inherits spec.content.releaseName.",
     text(1, 53, '^[a-z0-9]([-.a-z0-9]*[a-z0-9])?$'),
   ),
   ...ARTIFACT_FIELDS,

@@ -103,7 +103,7 @@ const REPORT_FIELDS = {
   ),
   // Present with the reason RemovalHeld.
   removalToken: about(
-    'Present while this site holds back a large removal of objects. To confirm the removal, put this token into the annotation skein.io/confirm-removal.',
+    'Present while this site holds back a large removal of objects. To confirm the removal, put this token into the annotation skein.io/confirm-removal of the SiteBundle at the site, or of the Bundle at the hub.',
     text(0, 64),
   ),
   drift: about(

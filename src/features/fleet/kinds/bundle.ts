@@ -142,7 +142,7 @@ const WAVE = checked(
       SELECTOR,
     ),
     sites: about(
-      'How many of the Sites that this wave selects run the new revision after the wave, including Sites of earlier waves. Give a number or a percentage, such as 5 or 10%. Default: all.',
+      'How many of the Sites that this wave selects run the new revision after the wave, including Sites of earlier waves. Give a number or a percentage, such as 5 or 10%. A percentage is rounded up. Default: all.',
       share(1),
     ),
   }),
@@ -167,7 +167,7 @@ const POLICY = object({
     orElse(DEFAULT_POLICY.toleratedFailures, share(0)),
   ),
   onFailure: about(
-    'What happens when a roll-out fails. Undo returns the sites to the last revision that was rolled out completely. Stop ends the roll-out, and leaves each site as it is.',
+    'What happens when a roll-out fails. Undo returns the sites to the last revision that was rolled out completely, if there is one. Stop ends the roll-out, and leaves each site as it is.',
     orElse(DEFAULT_POLICY.onFailure, choice('Undo', 'Stop')),
   ),
 });

@@ -104,7 +104,7 @@ const STATUS = object({
     choice('Applying', 'Applied', 'Settled'),
   ),
   unreadySeconds: about(
-    'For how many seconds the applied revision has not been ready. The revision fails at this site when this time reaches its deadlineSeconds.',
+    'For how many seconds the applied revision has not been ready, updated every 30 seconds. A new revision fails at this site when this time reaches its deadlineSeconds. A revision that had already become ready is reported as Degraded after 30 seconds.',
     count,
   ),
   failedJobs: about(
@@ -116,7 +116,7 @@ const STATUS = object({
     flag,
   ),
   lastGood: about(
-    "The latest revision that became ready at this site, with the site's own settings. The site rolls back to it if a new revision fails.",
+    "The latest revision that became ready at this site, with the site's own settings. The site rolls back to it if a new revision fails, unless the Bundle's spec.rollout.onFailure is Stop.",
     RELEASE,
   ),
   formerRevision: about(

@@ -189,7 +189,7 @@ const STATUS = object({
     list(text()),
   ),
   polledAfter: about(
-    'Used by Skein to prune safely. An object that a manifest file, HelmChart, Bundle or other GitRepository drops may have moved into this repository, so it is pruned only after this repository was polled. Each entry identifies a removal for which that poll is done.',
+    'Used by Skein to prune safely. An object that a manifest file, HelmChart, Bundle or other GitRepository drops may have moved into this repository, so its pruning waits up to 2 minutes for the next poll of this repository. Each entry identifies a removal for which that poll is done.',
     list(text()),
   ),
   warnings: list(text()),

@@ -184,7 +184,7 @@ const SCRUB = object({
 
 const STATUS = object({
   'cluster!': about(
-    'The id of the cluster that wrote this status. A restore or recovery gives the cluster a new id. If the ids differ, Skein does not know which copy is the newest, and waits for you to choose a copy.',
+    'The id of the cluster that wrote this status. A restore or recovery gives the cluster a new id. The value is "diverged" if a copy has writes of which this status has no record. With any value other than the current id, Skein does not know which copy is the newest, and waits for you to choose a copy.',
     text(),
   ),
   'epoch!': about(
