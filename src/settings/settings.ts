@@ -258,7 +258,7 @@ export const SETTINGS = {
   },
   link: {
     describe:
-      'metered: this node pays for its traffic, and is probed less often: a power loss or a cut link is noticed after 21 s instead of 2.5 s. The node becomes a voter (counts for the quorum) only if fewer than three other nodes are available, and saves no traffic while it is a voter',
+      'metered: this node pays for its traffic, and is probed less often: a power loss or a cut link is noticed after 21 s instead of 2.5 s. The node becomes a voter (counts for the quorum) only if the cluster has fewer than three nodes that are not metered, and saves no traffic while it is a voter',
     ...byDefault('normal'),
     read: oneOf('normal', 'metered'),
   },

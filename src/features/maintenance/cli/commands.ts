@@ -58,7 +58,10 @@ function addUpgradeCommands(program: Command): void {
     .option('--allow-downgrade', 'install the package even on nodes that run a newer version')
     .addOption(action('undo', 'return the nodes to the versions that they had before'))
     .addOption(
-      action('finish', 'complete the upgrade now; after that, --undo is no longer possible'),
+      action(
+        'finish',
+        'once all nodes are upgraded: end the soak time now, after which --undo is no longer possible',
+      ),
     )
     .addOption(action('cancel', 'give up an upgrade that has not changed a node yet'))
     .option('--no-wait', 'return as soon as the cluster has the request')
