@@ -2,7 +2,7 @@
 
 import { readFile } from 'node:fs/promises';
 import t, { type Test } from 'tap';
-import { launcherRuntime } from '../../scripts/benchmarks/common/launcher.ts';
+import { launcherRuntime } from '../../scripts/lib/launcher.ts';
 import { runCommand } from '../../src/lib/linux/command.ts';
 import { testdir } from '../support/testdir.ts';
 
@@ -40,4 +40,10 @@ for (const [machine, totalKib, flags] of [
 t.test('launcher: a short command gets only the flag for the heap', async (t) => {
   t.equal(await flagsOn(t, undefined, 'join'), ordinary);
   t.match(await flagsOn(t, undefined, 'status'), /^--max-semi-space-size=\d+$/);
+});
+
+t.test("launcher: scripts find a node's flags and settings in it", async (t) => {
+  const { flags, env } = await launcherRuntime();
+  t.match(flags.join(' '), /^--max-semi-space-size=\d+( --\S+)*$/);
+  t.strictSame(Object.keys(env), ['MALLOC_ARENA_MAX', 'UV_THREADPOOL_SIZE']);
 });

@@ -6,9 +6,9 @@
 import { rm } from 'node:fs/promises';
 import type { HostPlan } from '../../../src/lab/plan.ts';
 import { loadIdentity } from '../../../src/mesh/identity.ts';
+import { launcherRuntime } from '../../lib/launcher.ts';
 import { type EtcdMember, etcdFlags } from '../common/etcd.ts';
 import type { BenchHosts, Running } from '../common/hosts.ts';
-import { launcherRuntime } from '../common/launcher.ts';
 import { type Endpoint, statusOf } from './kv-client.ts';
 import type { MemberConfig } from './member.ts';
 

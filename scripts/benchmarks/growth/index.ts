@@ -2,7 +2,7 @@
 
 import { type ChildProcess, fork } from 'node:child_process';
 import { thresholdOf } from '../../../src/consensus/snapshot/threshold.ts';
-import { launcherRuntime, type Runtime } from '../common/launcher.ts';
+import { launcherRuntime, type Runtime } from '../../lib/launcher.ts';
 import type { Row } from '../common/report.ts';
 import type { Size } from '../scale/figures.ts';
 import type { Cost, Order } from './cluster.ts';

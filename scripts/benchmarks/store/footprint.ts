@@ -17,8 +17,8 @@ import { PORTS_PER_REPLICA, planReplica, type ReplicaPlan } from '../../../src/s
 import { findFreePorts } from '../../../src/sandbox/ports.ts';
 import { launchReplica } from '../../../src/sandbox/replica-process.ts';
 import { addAmounts, footprintOf } from '../../../src/store/footprint.ts';
+import { launcherRuntime } from '../../lib/launcher.ts';
 import { ApiClient } from '../common/api-client.ts';
-import { launcherRuntime } from '../common/launcher.ts';
 
 type Sample = {
   readonly path: string;

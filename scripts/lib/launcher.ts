@@ -1,4 +1,4 @@
-/** How scripts/skein runs Node, for benchmarks that run parts of the product without it. */
+/** How scripts/skein runs Node, for scripts that run parts of the product without it. */
 
 import { readFile } from 'node:fs/promises';
 
@@ -8,7 +8,7 @@ export type Runtime = {
   readonly env: NodeJS.ProcessEnv;
 };
 
-const LAUNCHER = new URL('../../skein', import.meta.url);
+const LAUNCHER = new URL('../skein', import.meta.url);
 
 /**
  * Returns the flags and variables for a machine with more than 1 GiB of memory. Throws if the
