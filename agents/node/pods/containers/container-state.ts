@@ -70,7 +70,9 @@ export function isReady({ phase }: ContainerRecord): boolean {
  */
 export function asReported(container: ContainerRecord): ContainerRecord {
   const { phase, restartCount } = container;
-  if (phase.kind !== 'running' || phase.postStart === undefined) return container;
+  if (phase.kind !== 'running' || phase.postStart === undefined || phase.wasReported) {
+    return container;
+  }
   return {
     ...container,
     phase: { kind: 'starting' },

@@ -49,7 +49,7 @@ export async function runPostStart(
     (error: unknown): HookResult => ({ kind: 'failed', message: messageOf(error) }),
   );
   if (result.kind === 'passed') {
-    // A marker that cannot be removed only makes the next agent repeat the hook.
+    // A marker that cannot be removed at worst makes the next agent repeat the hook.
     await rm(markerPath(settings, target), { force: true }).catch(() => {});
     return 'passed';
   }

@@ -42,6 +42,8 @@ type Run = {
   readonly user?: LinuxContainerUser | undefined;
   /** The run has a postStart hook that has not passed yet. Default false. */
   readonly isPostStartDue?: boolean;
+  /** The pod's status in the API already names the run. Default false. */
+  readonly wasReported?: boolean;
 };
 
 type Message<Kind> = Extract<ContainerMessage, { kind: Kind }>;
@@ -105,10 +107,12 @@ export function adoptContainers(step: ContainersStep, found: readonly AdoptedCon
     }
     const status = statuses.find((one) => namesContainer(one, id));
     updateContainer(step, name, { limits: adoptedLimits(step.record.pod, run, status) });
-    setRunning(step, name, run);
+    // A container is ready only after its hook has passed, so the marker of a ready one is stale.
+    const isPostStartDue = run.isPostStartDue === true && !status?.ready;
+    setRunning(step, name, { ...run, isPostStartDue, wasReported: status !== undefined });
     // Keep the probe results from the pod's status until the probes run again: adoption must not
     // make a pod unready.
-    if (status === undefined || run.isPostStartDue) continue;
+    if (status === undefined || isPostStartDue) continue;
     const { started = false } = status;
     // A container that was frozen by a fault (held down) is reported as not ready. Without a
     // readiness probe nothing would make it ready again, so treat it as ready once started.
@@ -277,8 +281,9 @@ function onProbeUpdated(step: ContainersStep, name: string, update: ProbeUpdate)
 
 function setRunning(step: ContainersStep, name: string, run: Run): void {
   const { id, startedAtMs, restartCount, imageId, hash, hasRecursiveMounts = false } = run;
-  const progress = run.isPostStartDue
-    ? ({ postStart: 'due', started: false, ready: false } as const)
+  const { isPostStartDue, wasReported = false } = run;
+  const progress = isPostStartDue
+    ? ({ postStart: 'due', wasReported, started: false, ready: false } as const)
     : unprobed(step.record.pod, name);
   updateContainer(step, name, {
     phase: { kind: 'running', id, startedAtMs, ...progress },

@@ -41,6 +41,11 @@ export type ContainerPhase =
       readonly ready: boolean;
       /** Set until the postStart hook has passed. Until then the status shows no running container. */
       readonly postStart?: 'due' | 'in-progress';
+      /**
+       * An earlier agent was stopping the container, and so reported it although its postStart hook
+       * had not passed. Hiding the container again would lower its restartCount. Default false.
+       */
+      readonly wasReported?: boolean;
       /** The time to retry a failed stop. */
       readonly retryStopAtMs?: number;
       /** A sidecar runs its preStop hook when the pod starts terminating, but is stopped last. */
