@@ -17,7 +17,7 @@ import { type ContainersStep, initDone, updateContainer } from './container-stat
 import { adoptedLimits, RESIZE_RETRY_MS } from './resize.ts';
 import { awaitTurn, isRestartingAll, RESTARTING_ALL } from './restart-all.ts';
 import { claimEarlyExit } from './runtime-events.ts';
-import { beginStop } from './termination.ts';
+import { beginStop, forgetOutdatedPreStops } from './termination.ts';
 
 /** The latest run of a container, as found in the runtime after a restart of the agent. */
 export type AdoptedContainer = Run & {
@@ -72,6 +72,7 @@ export function reduceContainers(step: ContainersStep, message: ContainerMessage
     case 'pre-stop-finished':
       if (phase.kind !== 'running' || phase.id !== message.id) break;
       updateContainer(step, name, { phase: { ...phase, preStop: 'done' } });
+      forgetOutdatedPreStops(step);
       break;
     case 'stop-failed':
       onStopFailed(step, container, message);

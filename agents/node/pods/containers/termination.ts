@@ -128,6 +128,20 @@ export function markContainersTerminated(step: ContainersStep): void {
   }
 }
 
+/**
+ * If a shutdown of the node is cancelled, a sidecar may go on running after its preStop hook. The
+ * hook must then run again when the pod does terminate.
+ */
+export function forgetOutdatedPreStops(step: ContainersStep): void {
+  const { lifecycle, shutdown, containers } = step.record;
+  if (lifecycle.kind !== 'active' || shutdown?.kind === 'stopping') return;
+  for (const { name, phase } of containers.values()) {
+    if (phase.kind !== 'running') continue;
+    const { preStop, ...rest } = phase;
+    if (preStop === 'done') updateContainer(step, name, { phase: rest });
+  }
+}
+
 /** The preStop hook of a sidecar starts with those of the regular containers. */
 function beginPreStop(
   step: ContainersStep,

@@ -6,7 +6,11 @@
 
 import { unreachable } from '../../../../src/lib/invariant.ts';
 import { type ContainersStep, isAlive } from '../containers/container-state.ts';
-import { capStopDeadlines, tearDownContainers } from '../containers/termination.ts';
+import {
+  capStopDeadlines,
+  forgetOutdatedPreStops,
+  tearDownContainers,
+} from '../containers/termination.ts';
 import type { Shutdown, ShutdownAction, ShutdownMessage } from '../state/pod.ts';
 import type { PodRecord } from '../state/record.ts';
 import type { Step } from '../state/step.ts';
@@ -30,6 +34,7 @@ export function reduceShutdown(step: ShutdownStep, message: ShutdownMessage): vo
     }
     case 'shutdown-cancelled':
       step.update({ shutdown: undefined });
+      forgetOutdatedPreStops(step);
       break;
     default:
       unreachable(message);
