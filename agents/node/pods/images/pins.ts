@@ -52,6 +52,15 @@ export class ImagePins {
     });
   }
 
+  /** Deletes the pins of this image. A name that the image has lost may pin another image. */
+  async deleteOf({ configId, tags, digests }: StoredImage): Promise<void> {
+    await this.#change((pins) => {
+      for (const key of [configId, ...tags, ...digests].map(keyOf)) {
+        if (pins.get(key) === configId) pins.delete(key);
+      }
+    });
+  }
+
   /** Applies changes one at a time. The pins in memory change only after the file is written. */
   #change(edit: (pins: Map<string, string>) => void): Promise<Pins> {
     const work = async () => {

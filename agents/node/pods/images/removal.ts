@@ -35,11 +35,13 @@ async function removeNamed(
   signal: AbortSignal,
 ): Promise<Removal> {
   const isMeant = (own: string) => canonicalName(own) === canonicalName(name);
-  // After an import with `ctr`, containerd lists the name on the replaced image too, until a lookup.
-  await store.find(name, signal);
-  const image = (await store.list(signal)).find(
+  // After an import with `ctr`, containerd lists the name on the replaced image too. A lookup
+  // mostly corrects that, and always returns the current image.
+  const current = await store.find(name, signal);
+  const listed = (await store.list(signal)).filter(
     (one) => hasId(one, name) || [...one.tags, ...one.digests].some(isMeant),
   );
+  const image = listed.find(({ id }) => id === current?.id) ?? listed[0];
   if (image === undefined) {
     await pins.delete([name]);
     return 'absent';
@@ -51,7 +53,7 @@ async function removeNamed(
   else if (oneOfSeveral === undefined) removal = await store.remove(image.id, signal);
   else await store.rename(oneOfSeveral, [], signal);
   // Unpin last: on a full disk the pin file can be written only after the image is gone.
-  await pins.delete(oneOfSeveral ? [name] : [image.configId, ...image.tags, ...image.digests]);
+  await (oneOfSeveral ? pins.delete([name]) : pins.deleteOf(image));
   return removal;
 }
 

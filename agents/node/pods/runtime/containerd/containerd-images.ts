@@ -136,8 +136,14 @@ class ContainerdImages implements ImageStore {
     return images.filter(({ id }) => !hidden.has(id));
   }
 
-  #find(name: string, signal: AbortSignal): Promise<InspectedImage | undefined> {
-    return findImage({ cri: this.#cri, clock: this.#clock }, name, signal);
+  async #find(name: string, signal: AbortSignal): Promise<InspectedImage | undefined> {
+    const image = await findImage({ cri: this.#cri, clock: this.#clock }, name, signal);
+    if (image === undefined || !this.#removed.has(image.id)) return image;
+    const { hasReturned } = await import('./images/remove-image.ts');
+    const isStored = await this.#native(`inspecting image ${name}`, signal, (api) =>
+      hasReturned(api, image, signal),
+    );
+    return isStored ? image : undefined;
   }
 
   async #require(name: string, signal: AbortSignal): Promise<InspectedImage> {
