@@ -47,7 +47,8 @@ export async function startAfterRecovery(context: NodeContext, client: Client): 
     void repeat('the search for lost writes', async () => {
       const { keepLostWrites } = await import('../recovery/returning/keep-lost-writes.ts');
       const encrypts = (key: string) => state.encryption.inForce?.encrypts(key) ?? false;
-      await keepLostWrites({ store, keyring, encrypts, event, clock, log }, config.nodeName, kept);
+      const components = { store, keyring, encrypts, event, clock, log, signal };
+      await keepLostWrites(components, config.nodeName, kept);
     });
   }
   // Only `skein recover` writes return tokens, so a survivor has them from its start, and one check

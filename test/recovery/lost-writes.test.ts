@@ -148,7 +148,6 @@ t.test(
     });
     const both = [node('10.244.1.0/24')];
     for (const [stage, current] of Object.entries({
-      'not registered yet': [removal],
       'without a pod range and a role': [removal, registration],
       'with another pod range': [removal, node('10.244.2.0/24')],
     })) {
@@ -165,7 +164,6 @@ t.test(
         t.strictSame(routineAfter(change), [false], `${stage}: ${JSON.stringify(change)}`);
       }
     }
-    t.strictSame(summary({ former: both }), ['node2 created absent'], 'a node that only it knew');
   },
 );
 

@@ -2,6 +2,7 @@
 
 import { existsSync } from 'node:fs';
 import { readdir, readFile, rm, writeFile } from 'node:fs/promises';
+import { setTimeout as delay } from 'node:timers/promises';
 import t, { type Test } from 'tap';
 import { describePlan } from '../../src/cli/describe-recovery.ts';
 import { type ClusterFile, dataPaths, readClusterFile } from '../../src/data-directory/data-dir.ts';
@@ -12,7 +13,7 @@ import { type Clock, systemClock } from '../../src/lib/clock.ts';
 import { SkeinError } from '../../src/lib/errors.ts';
 import { silentLogger as log } from '../../src/lib/logger.ts';
 import { tokenDeletions, tokenSecret } from '../../src/membership/joining/join-tokens.ts';
-import { putMember } from '../../src/membership/members.ts';
+import { putMember, putRecord } from '../../src/membership/members.ts';
 import { type RemovalComponents, removeNode } from '../../src/membership/removal.ts';
 import {
   awaitedReturns,
@@ -156,11 +157,15 @@ async function keep(t: Test, damage: (kept: string) => Promise<void> = async () 
   const events: string[] = [];
   const event = async (...parts: string[]) => void events.push(parts.join(' '));
   const keyring = new Keyring(cluster);
-  await keepLostWrites(
-    { store, keyring, encrypts: () => false, event, clock: systemClock, log },
+  const { signal } = new AbortController();
+  const searching = keepLostWrites(
+    { store, keyring, encrypts: () => false, event, clock: systemClock, log, signal },
     'node1',
     kept,
   );
+  t.equal(await Promise.race([searching, delay(300, 'waits')]), 'waits', 'until there is a Node');
+  await store.transact({ checks: [], operations: [putRecord('/core/nodes//node1', {})] });
+  await searching;
   return { store, events, kept };
 }
 

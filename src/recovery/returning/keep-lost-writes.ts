@@ -7,6 +7,7 @@ import { readFile } from 'node:fs/promises';
 import { basename, dirname } from 'node:path';
 import { FORK_FILE } from '../../data-directory/former-files.ts';
 import type { Keyring } from '../../encryption/keyring.ts';
+import { abortableWait } from '../../lib/async.ts';
 import type { Clock } from '../../lib/clock.ts';
 import { hasCode, messageOf, SkeinError } from '../../lib/errors.ts';
 import { runYielding } from '../../lib/event-loop/time-budget.ts';
@@ -14,6 +15,7 @@ import type { Logger } from '../../lib/logger.ts';
 import { removePrivateFile } from '../../lib/private-file.ts';
 import { putRecord } from '../../membership/members.ts';
 import type { Fork } from '../../membership/return-offer.ts';
+import { objectKey } from '../../store/keys.ts';
 import type { Store } from '../../store/types.ts';
 import { readOfflineNode, rebuildState } from '../offline-node.ts';
 import { describeLostWrites, type LostWritesRecord, lostWritesKey } from './findings.ts';
@@ -29,6 +31,8 @@ export type KeepComponents = {
   readonly event: (type: 'Normal' | 'Warning', reason: string, message: string) => Promise<void>;
   readonly clock: Clock;
   readonly log: Logger;
+  /** Fires when the node stops. */
+  readonly signal: AbortSignal;
 };
 
 const NAMES_SHOWN_MAX = 5;
@@ -45,6 +49,7 @@ export async function keepLostWrites(
 ): Promise<void> {
   const { store, event, log } = components;
   await store.readBarrier();
+  await registration(components, node);
   const stamp = basename(kept).replace('replaced-', '');
   const path = `${dirname(kept)}/lost-writes-${stamp}.jsonl`;
   const { routine, ...found } = await compare(components, kept, path).catch((error: unknown) => {
@@ -65,6 +70,21 @@ export async function keepLostWrites(
     await event('Normal', 'Returned', text);
   }
   await removePrivateFile(`${kept}/${FORK_FILE}`);
+}
+
+/**
+ * Resolves once the store has the Node. The join of a refused replica deletes its former Node, and
+ * a comparison before the new registration would report that Node as lost.
+ */
+async function registration({ store, signal }: KeepComponents, name: string): Promise<void> {
+  const key = objectKey({ group: '', plural: 'nodes', name });
+  const { promise, resolve } = Promise.withResolvers<void>();
+  const check = () => store.get(key) && resolve();
+  const started = store.watch(key, undefined, check);
+  check();
+  await abortableWait(promise, signal).finally(() => {
+    if (started.kind === 'watching') started.watch.close();
+  });
 }
 
 async function compare(

@@ -1,7 +1,6 @@
 /** Decides which writes only the former member had, from its last state and the cluster's. Pure. */
 
 import { isDeepStrictEqual } from 'node:util';
-import { ROLE_LABEL } from '../../../agents/common/node-role.ts';
 import { endsStep, type Steps } from '../../lib/event-loop/time-budget.ts';
 import type { Fork } from '../../membership/return-offer.ts';
 import type { Node } from '../../resources/generated/kinds.ts';
@@ -48,20 +47,16 @@ const ROUTINE_KEYS =
 /** The internal records that an operator's command writes. */
 const OPERATOR_AREAS = /^\/skein\/(api|key-rotation|network|sealing|token-keys|workers)\//;
 const CONTROLLER_LABEL = 'endpoints.kubernetes.io/managed-by';
-/** The taints and annotations of a Node that its agents and the controllers write. */
+/** Of a Node's taints and annotations, those with these prefixes count as written by the cluster. */
 const AUTOMATIC_PREFIXES = [
   'node.kubernetes.io/',
-  'alpha.kubernetes.io/',
-  'volumes.kubernetes.io/',
   'csi.volume.kubernetes.io/',
   'skein.io/',
   'volumes.skein.io/',
   'copies.volumes.skein.io/',
 ];
-/** The labels that every node gives to its own Node. */
-const AGENT_LABEL = /^(beta\.)?kubernetes\.io\/(hostname|os|arch)$/;
-/** A Node on which nobody has set anything. */
-const PLAIN_NODE: Manifest = { kind: 'Node' };
+/** A controller sets this label some time after a Node's registration. */
+const ROLE_LABEL = 'node-restriction.kubernetes.io/skein-role';
 
 /**
  * Returns a revision up to which both histories are certainly equal. `log` has the positions of the
@@ -113,10 +108,7 @@ export function* findLostWrites(
     const isDeleting = mine.metadata?.deletionTimestamp !== undefined;
     if (isDeleting && now === undefined) continue;
     const isNew = object.createRevision > common;
-    // A node that joins again loses its Node, and may not have registered the new Node yet.
-    const ifAbsent = mine.kind === 'Node' && !isNew ? PLAIN_NODE : undefined;
-    const theirs = now === undefined ? ifAbsent : (now.glance() as Manifest);
-    const isAlike = theirs !== undefined && saysTheSame(mine, theirs);
+    const isAlike = now !== undefined && saysTheSame(mine, now.glance() as Manifest);
     lost.push({
       key,
       change: isDeleting ? 'deleted' : isNew ? 'created' : 'changed',
@@ -163,7 +155,7 @@ function essenceOf(object: Manifest): object {
     ...otherSpec,
     taints: taints.filter(({ key }) => !isAutomatic(key)),
     labels: Object.entries(labels ?? {})
-      .filter(([name]) => name !== ROLE_LABEL && !AGENT_LABEL.test(name))
+      .filter(([name]) => name !== ROLE_LABEL)
       .sort(),
     annotations: Object.entries(annotations)
       .filter(([name]) => !isAutomatic(name))
