@@ -71,7 +71,7 @@ export async function pauseProcess(id: ProcessId | undefined): Promise<boolean> 
   while (/[RS]/.test(await readThreadStates(id.pid)) && performance.now() < deadline) {
     await delay(POLL_MS);
   }
-  return true;
+  return isAlive(id);
 }
 
 /** Lets a paused process go on; does nothing to a running one. */
