@@ -111,7 +111,8 @@ t.test('rollback: an older image is refused however often it starts, and rejoins
   const imaged = await knownStart('node2', 'node2');
   await cluster.startHost('node2');
   await write('node2', 'after-the-image');
-  // Only a later recorded start shows that the image is old, and node2 serves writes before that.
+  // node1 can tell that the image is old only after it has recorded a later start of node2. node2
+  // serves writes before that, so wait for the record.
   await waitFor(
     'node1 to know the start',
     async () => (await knownStart('node2', 'node1')) > imaged,

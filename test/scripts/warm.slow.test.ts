@@ -15,6 +15,8 @@ t.test('warm: a node and a short command each find their folder in the cache', a
   const env = { PATH: process.env['PATH'], NODE_COMPILE_CACHE: cache };
   await runCommand(process.execPath, [`${SCRIPTS}/lib/warm.ts`], { env, deadlineMs: 180_000 });
   const warmed = await readdir(cache);
+  const [first, second] = await Promise.all(warmed.map((name) => readdir(`${cache}/${name}`)));
+  t.strictSame(second, first, 'both folders have the same modules');
   for (const command of ['up', 'status']) {
     await runCommand(`${SCRIPTS}/skein`, [command, '--help'], { env });
     t.strictSame(await readdir(cache), warmed, `skein ${command} adds no folder`);
