@@ -164,7 +164,11 @@ async function keep(t: Test, damage: (kept: string) => Promise<void> = async () 
     kept,
   );
   t.equal(await Promise.race([searching, delay(300, 'waits')]), 'waits', 'until there is a Node');
-  await store.transact({ checks: [], operations: [putRecord('/core/nodes//node1', {})] });
+  // The Node is created after the fork, as in a recovered cluster.
+  for (let revision = 1; revision <= FORK.revision + 1; revision++) {
+    const key = revision > FORK.revision ? '/core/nodes//node1' : '/core/events/default/e';
+    await store.transact({ checks: [], operations: [putRecord(key, { revision })] });
+  }
   await searching;
   return { store, events, kept };
 }
