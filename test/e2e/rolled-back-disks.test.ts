@@ -29,7 +29,10 @@ const hasReason = (node: string, reason: string, host: string) =>
   });
 const isWell = () =>
   waitFor('three voters, and no fault', async () => {
-    const { witnesses } = await cluster.report('node2');
+    const { members, witnesses } = await cluster.report('node2');
+    // A node that has just joined is a learner for a second or two, which is no fault.
+    const voters = members.filter(({ role }) => role === 'voter');
+    if (voters.length < 2) throw new Error('a node does not vote');
     if (!witnesses?.[0]?.voter) throw new Error('the witness does not vote');
     const { code, stdout, stderr } = await skein('node2', 'status', '--check');
     if (code !== 0) throw new Error(`${stdout}${stderr}`);
