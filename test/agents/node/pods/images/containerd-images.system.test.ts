@@ -170,6 +170,12 @@ async function checkReplaced(t: Test, { containerd, store, runtime }: Node): Pro
   for (const build of ['first', 'middle', 'newest'])
     for (const name of names) ids.add(await importAs(name, build));
   const [, middle = '', newest] = ids;
+  // Only containerd 2 still has the second image, and can give it a name.
+  const named = await store.rename(middle, ['kept:1'], signal).then(
+    () => middle,
+    (error: Error) => void t.match(error.message, /no such image/),
+  );
+  t.equal((await runtime.image('kept:1', signal))?.id, named, 'no other image gets the name');
   t.equal(await store.remove(middle, signal), 'removed');
   t.same(await holders(), [newest, newest]);
   t.equal(await listed(middle), undefined);

@@ -45,12 +45,24 @@ export async function recordOf(
 /** The records of an image's id and of its names. Their targets may differ in compression. */
 export async function recordsOf(
   api: NativeApi,
-  { id, tags, digests }: StoredImage,
+  image: StoredImage,
   signal: AbortSignal,
 ): Promise<readonly ImageRecord[]> {
-  const names = [id, ...tags, ...digests];
-  const records = await Promise.all(names.map((name) => recordOf(api, name, signal)));
-  return records.filter((record) => record !== undefined);
+  const ofId = await recordOf(api, image.id, signal);
+  // CRI may list an image that has no record of its id with the tags of another (remove-image.ts).
+  const tags = ofId ? image.tags : await ownTags(api, image, signal);
+  const ofNames = [...tags, ...image.digests].map((name) => recordOf(api, name, signal));
+  return [ofId, ...(await Promise.all(ofNames))].filter((record) => record !== undefined);
+}
+
+/** The tags under which CRI finds this image. */
+export async function ownTags(
+  { cri }: NativeApi,
+  { id, tags }: StoredImage,
+  signal: AbortSignal,
+): Promise<readonly string[]> {
+  const holders = await Promise.all(tags.map((tag) => imageStatus(cri, tag, signal)));
+  return tags.filter((_, at) => holders[at]?.id === id);
 }
 
 /** Gives the names to an image, in order. It ignores short records, unlike `nameImage`. */

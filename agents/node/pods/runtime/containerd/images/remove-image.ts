@@ -13,9 +13,8 @@
 
 import type { StoredImage } from '../../../images/store.ts';
 import { Code } from '../../../plugins/grpc-error.ts';
-import { imageStatus } from './cri-view.ts';
 import { ignoring, type NativeApi, scopeOf } from './native-api.ts';
-import { recordOf, unname } from './records.ts';
+import { ownTags, recordOf, unname } from './records.ts';
 import { shortRecordOf } from './short-record.ts';
 
 /**
@@ -48,14 +47,4 @@ export async function hasReturned(
   if (await recordOf(api, image.id, signal)) return true;
   for (const tag of image.tags) if (await shortRecordOf(api.cri, tag, signal)) return true;
   return (await ownTags(api, image, signal)).length > 0;
-}
-
-/** The tags under which CRI finds this image. */
-async function ownTags(
-  { cri }: NativeApi,
-  { id, tags }: StoredImage,
-  signal: AbortSignal,
-): Promise<readonly string[]> {
-  const holders = await Promise.all(tags.map((tag) => imageStatus(cri, tag, signal)));
-  return tags.filter((_, at) => holders[at]?.id === id);
 }
