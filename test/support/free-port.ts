@@ -1,5 +1,5 @@
 import { once } from 'node:events';
-import { type AddressInfo, createServer } from 'node:net';
+import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
 
 /**
  * A TCP port on loopback that refuses connections. Port 1 is outside the ephemeral range, so
@@ -15,4 +15,16 @@ export async function freePort(): Promise<number> {
   const { port } = server.address() as AddressInfo;
   await once(server.close(), 'close');
   return port;
+}
+
+/**
+ * Keeps the port of a server that has closed from being given to another `listen(0)`. Connections
+ * to the port are refused, and a server can still listen there by number. The port is held by a
+ * socket that is connected to itself, until that socket is destroyed.
+ */
+export async function holdPort(port: number): Promise<Socket> {
+  const host = '127.0.0.1';
+  const holder = connect({ host, port, localAddress: host, localPort: port });
+  await once(holder, 'connect');
+  return holder.unref();
 }

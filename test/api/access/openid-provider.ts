@@ -12,6 +12,7 @@ import { JwtIssuers } from '../../../src/api/access/jwt/issuers.ts';
 import { createAuthority, issueServing } from '../../../src/api/auth/pki.ts';
 import { systemClock } from '../../../src/lib/clock.ts';
 import { silentLogger } from '../../../src/lib/logger.ts';
+import { holdPort } from '../../support/free-port.ts';
 
 /** Authenticates tokens as a node with these --oidc flags does. */
 export function lookupOfFlags(flags: OpenIdFlags) {
@@ -45,7 +46,8 @@ export async function startProvider(t: Test) {
   );
   await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
   t.teardown(() => server.close());
-  issuer = `https://127.0.0.1:${(server.address() as AddressInfo).port}`;
+  const { port } = server.address() as AddressInfo;
+  issuer = `https://127.0.0.1:${port}`;
   const sign = (claims: Record<string, unknown>, audience = 'skein', life = '1h') =>
     new SignJWT({ sub: 'ann', ...claims })
       .setProtectedHeader({ alg: 'ES256', kid: 'k1' })
@@ -64,11 +66,12 @@ export async function startProvider(t: Test) {
       authorityPem: authority.certificatePem,
       ...options,
     });
-  const leave = () => new Promise((resolve) => server.close(resolve));
-  const comeBack = () =>
-    new Promise<void>((resolve) =>
-      server.listen(Number(new URL(issuer).port), '127.0.0.1', resolve),
-    );
+  const leave = async () => {
+    await new Promise((resolve) => server.close(resolve));
+    const holder = await holdPort(port);
+    t.teardown(() => holder.destroy());
+  };
+  const comeBack = () => new Promise<void>((resolve) => server.listen(port, '127.0.0.1', resolve));
   const authorityPem = authority.certificatePem;
   return { issuer, authorityPem, asked, sign, lookup, rotate, leave, comeBack };
 }
