@@ -7,12 +7,12 @@
 
 import { spawn } from 'node:child_process';
 import { existsSync } from 'node:fs';
-import { mkdir, readFile, rmdir, writeFile } from 'node:fs/promises';
+import { mkdir, readdir, readFile, rmdir, writeFile } from 'node:fs/promises';
 import { constants } from 'node:os';
 import { POWER_SWITCH } from '../faults/node/whole-machine.ts';
 import { type ProcessId, signalProcess, waitGone } from '../faults/signals.ts';
 import { SkeinError } from '../lib/errors.ts';
-import { runCommand } from '../lib/linux/command.ts';
+import { ifMissing } from '../lib/missing-files.ts';
 import { shellQuote } from '../lib/shell-quote.ts';
 import { commandEnvironment, daemonEnvironment } from './environment.ts';
 import { endAllIn, processesIn } from './host-processes.ts';
@@ -23,6 +23,9 @@ import type { HostPlan, LabPlan } from './plan.ts';
 import type { HostProcesses } from './state.ts';
 import { waitUntil } from './wait.ts';
 
+const CGROUPS = '/sys/fs/cgroup';
+/** The errors for a path that is no cgroup. ENODEV means that the cgroup is being removed. */
+const ABSENT = new Set<string | undefined>(['ENOENT', 'ENOTDIR', 'ENODEV']);
 /** A shell's exit code for a program killed by a signal is this plus the signal's number. */
 const SIGNAL_EXIT_BASE = 128;
 
@@ -111,9 +114,9 @@ export async function killHost(
  * v1, a frozen process dies of SIGKILL only after it is thawed.
  */
 async function thawContainers(plan: LabPlan, host: HostPlan): Promise<void> {
-  const root = `/sys/fs/cgroup/freezer${cgroupOf(plan, host)}`;
-  for (const file of await linesOf('find', [root, '-name', 'freezer.state'])) {
-    await writeFile(file, 'THAWED').catch(() => {}); // Its container may be gone by now.
+  for (const group of await cgroupsIn(`${CGROUPS}/freezer${cgroupOf(plan, host)}`)) {
+    // The group's container may be gone by now.
+    await writeFile(`${group}/freezer.state`, 'THAWED').catch(() => {});
   }
 }
 
@@ -147,30 +150,31 @@ const CGROUPS_DEADLINE_MS = 5_000;
 
 /** Removes the cgroups of the host; the host must be dead. */
 export async function removeCgroups(plan: LabPlan, host: HostPlan): Promise<void> {
-  const named = (group: string) => ['-name', group.slice(1)];
-  const either = [
-    '(',
-    ...named(cgroupOf(plan, host)),
-    '-o',
-    ...named(limitedCgroupOf(plan, host)),
-    ')',
-  ];
+  const groups = [cgroupOf(plan, host), limitedCgroupOf(plan, host)];
   // cgroup v1 has a tree per controller, v2 one for all.
-  const find = ['/sys/fs/cgroup', '-maxdepth', '2', '-type', 'd', ...either];
+  const controllers = await readdir(CGROUPS).catch(ifMissing([]));
+  const trees = [CGROUPS, ...controllers.map((name) => `${CGROUPS}/${name}`)];
+  const roots = trees.flatMap((tree) => groups.map((group) => tree + group));
   const remove = async (): Promise<boolean> => {
-    const roots = await linesOf('find', find);
-    for (const root of roots) {
-      for (const path of await linesOf('find', [root, '-depth', '-type', 'd'])) {
-        await rmdir(path).catch(() => {}); // Busy until its last process has ended.
-      }
-    }
-    return roots.length === 0;
+    const paths = (await Promise.all(roots.map(cgroupsIn))).flat();
+    // A cgroup is busy until its last process has ended.
+    for (const path of paths) await rmdir(path).catch(() => {});
+    return paths.length === 0;
   };
   const options = { deadlineMs: CGROUPS_DEADLINE_MS };
   await waitUntil(`the control groups of ${host.name} to go`, remove, options).catch(() => {});
 }
 
-async function linesOf(program: string, args: readonly string[]): Promise<string[]> {
-  const text = await runCommand(program, args).catch(() => '');
-  return text.split('\n').filter((line) => line !== '');
+/** Returns the cgroup `root` and all below it, children first. Skips cgroups that vanish meanwhile. */
+async function cgroupsIn(root: string): Promise<string[]> {
+  const entries = await readdir(root, { withFileTypes: true }).catch(
+    (error: NodeJS.ErrnoException) => {
+      if (ABSENT.has(error.code)) return undefined;
+      throw error;
+    },
+  );
+  if (entries === undefined) return [];
+  const children = entries.filter((entry) => entry.isDirectory());
+  const below = await Promise.all(children.map(({ name }) => cgroupsIn(`${root}/${name}`)));
+  return [...below.flat(), root];
 }
