@@ -72,7 +72,17 @@ export function httpGet(
     headers[key] = custom ? [old, value].flat() : value;
   }
   for (const key of ['user-agent', 'accept']) if (headers[key] === '') delete headers[key];
-  const options = { host, port, path, headers, agent: false, signal: how.signal } as const;
+  const options = {
+    host,
+    port,
+    path,
+    headers,
+    agent: false,
+    signal: how.signal,
+    // The kubelet's client accepts header lines that end in a bare LF, as CGI scripts write them.
+    // Lenient parsing cannot mix up two responses here, because a connection carries only one.
+    insecureHTTPParser: true,
+  } as const;
   return new Promise((resolve) => {
     const fail = (error: Error) => resolve({ kind: 'failed', message: failureText(target, error) });
     try {

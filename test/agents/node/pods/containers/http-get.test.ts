@@ -8,6 +8,8 @@ import type { HTTPGetAction } from '../../../../../agents/common/kinds.ts';
 import { httpGet, httpTarget } from '../../../../../agents/node/pods/containers/http-get.ts';
 
 const server = createServer(({ url, headers }, response) => {
+  if (url === '/cgi') return response.socket?.end('HTTP/1.1 200 OK\r\nX-A: b\n\nfrom a script');
+  if (url === '/ssh') return response.socket?.end('SSH-2.0-server\r\n');
   if (url === '/long') return response.end('x'.repeat(20_000));
   return response.end(url === '/headers' ? Object.keys(headers).sort().join() : url);
 }).listen(0, '127.0.0.1');
@@ -32,4 +34,9 @@ t.test('httpGet: an empty Accept or User-Agent removes the header', async (t) =>
 
 t.test('httpGet: a long body is truncated, not dropped', async (t) => {
   t.equal((await get({ path: '/long' })).length, 10_240);
+});
+
+t.test('httpGet: header lines may end without a carriage return', async (t) => {
+  t.equal(await get({ path: '/cgi' }), 'from a script');
+  t.match(await get({ path: '/ssh' }), /^Get "http:.*: Parse Error/, 'but the answer must be HTTP');
 });
