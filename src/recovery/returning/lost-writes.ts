@@ -55,7 +55,10 @@ const AUTOMATIC_PREFIXES = [
   'volumes.skein.io/',
   'copies.volumes.skein.io/',
 ];
-/** A controller sets this label some time after a Node's registration. */
+/**
+ * A controller sets this label some time after a Node's registration. The name is copied from
+ * agents/common/node-role.ts, which this folder may not import.
+ */
 const ROLE_LABEL = 'node-restriction.kubernetes.io/skein-role';
 
 /**

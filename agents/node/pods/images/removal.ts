@@ -36,7 +36,8 @@ async function removeNamed(
 ): Promise<Removal> {
   const isMeant = (own: string) => canonicalName(own) === canonicalName(name);
   // After an import with `ctr`, containerd lists the name on the replaced image too. A lookup
-  // mostly corrects that, and always returns the current image.
+  // always returns the current image. It also corrects the list, except in the case on containerd
+  // 1.7 that runtime/containerd/images/remove-image.ts describes.
   const current = await store.find(name, signal);
   const listed = (await store.list(signal)).filter(
     (one) => hasId(one, name) || [...one.tags, ...one.digests].some(isMeant),

@@ -170,7 +170,7 @@ async function checkReplaced(t: Test, { containerd, store, runtime }: Node): Pro
   for (const build of ['first', 'middle', 'newest'])
     for (const name of names) ids.add(await importAs(name, build));
   const [, middle = '', newest] = ids;
-  // Only containerd 2 still has the second image, and can give it a name.
+  // containerd 2 still has the middle image, and names it. On 1.7 the call fails and names nothing.
   const named = await store.rename(middle, ['kept:1'], signal).then(
     () => middle,
     (error: Error) => void t.match(error.message, /no such image/),

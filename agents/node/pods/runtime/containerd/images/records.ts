@@ -49,7 +49,8 @@ export async function recordsOf(
   signal: AbortSignal,
 ): Promise<readonly ImageRecord[]> {
   const ofId = await recordOf(api, image.id, signal);
-  // CRI may list an image that has no record of its id with the tags of another (remove-image.ts).
+  // If an image has no record of its id, CRI may list it with tags that now belong to another image
+  // (see remove-image.ts).
   const tags = ofId ? image.tags : await ownTags(api, image, signal);
   const ofNames = [...tags, ...image.digests].map((name) => recordOf(api, name, signal));
   return [ofId, ...(await Promise.all(ofNames))].filter((record) => record !== undefined);
