@@ -30,7 +30,7 @@ export const MAY_IMPORT: Readonly<Record<string, readonly string[]>> = {
   'src/health': ['src/lib', 'src/contracts'],
   'src/actors': ['src/lib', 'src/mesh'],
   'src/mesh': ['raft', 'src/lib', 'src/contracts'],
-  'src/consensus': ['raft', 'src/lib', 'src/mesh', 'src/encryption'],
+  'src/consensus': ['raft', 'src/lib', 'src/mesh', 'src/actors', 'src/encryption'],
   'src/encryption': ['src/lib'],
   'src/store': ['src/lib', 'src/consensus', 'src/encryption'],
   'src/resources': ['src/lib'],
@@ -42,6 +42,7 @@ export const MAY_IMPORT: Readonly<Record<string, readonly string[]>> = {
     'src/lib',
     'src/contracts',
     'src/mesh',
+    'src/actors',
     'src/consensus',
     'src/resources',
     'src/api',
@@ -71,6 +72,7 @@ export const MAY_IMPORT: Readonly<Record<string, readonly string[]>> = {
     'src/lib',
     'src/contracts',
     'src/mesh',
+    'src/actors',
     'src/consensus',
     'src/store',
     'src/resources',
@@ -85,6 +87,7 @@ export const MAY_IMPORT: Readonly<Record<string, readonly string[]>> = {
     'raft',
     'src/lib',
     'src/mesh',
+    'src/actors',
     'src/consensus',
     'src/encryption',
     'src/store',
@@ -181,6 +184,7 @@ export const MAY_IMPORT: Readonly<Record<string, readonly string[]>> = {
   'src/lab/hollow': [
     'src/lib',
     'src/mesh',
+    'src/actors',
     'src/consensus',
     'src/store',
     'src/resources',
@@ -229,6 +233,7 @@ export const MAY_IMPORT: Readonly<Record<string, readonly string[]>> = {
     'src/contracts',
     'src/faults',
     'src/mesh',
+    'src/actors',
     'src/consensus',
     'src/encryption',
     'src/store',
@@ -268,6 +273,10 @@ const API_CLIENT = 'src/cli/api/';
 /** Starting kubectl, a raw request through kubectl, or an HTTP client. */
 const OWN_API_CALL =
   /(?:Command|Program|spawn|execFile)(?:Sync)?\(\s*'kubectl'|'--raw\b|'node:http[s2]?'|node-http\.ts|(?<![.#\w])fetch\(/;
+
+/** The mesh and the actor runtime carry declared messages. No other code uses the mesh's requests. */
+const MESSAGE_CARRIERS = /^src\/(mesh|actors\/messages)\//;
+const RAW_REQUEST = /\b\w*[mM]esh\s*\.(?:serve|request)\(/;
 
 const IMPORT =
   /^\s*(?:import|export)\b[^'"]*?from\s*['"]([^'"]+)['"]|import\(\s*['"]([^'"]+)['"]\s*\)|^\s*import\s+['"]([^'"]+)['"]/gm;
@@ -371,6 +380,13 @@ export function ownApiCallIn(file: string, text: string): string | undefined {
   return OWN_API_CALL.exec(text)?.[0];
 }
 
+/** Reports a request between nodes that is not a declared message. */
+export function rawRequestIn(file: string, text: string): Violation | undefined {
+  const code = MESSAGE_CARRIERS.test(file) ? undefined : RAW_REQUEST.exec(text)?.[0];
+  const why = 'declare a message, and use inbox.serve and askPeer; see src/actors/README.md';
+  return code === undefined ? undefined : { file, imports: code, why };
+}
+
 /**
  * Reports a file that opens its own connections but is not listed in ways-out.ts, or that is listed
  * there but opens none.
@@ -465,6 +481,8 @@ export async function findViolations(root: string): Promise<Violation[]> {
       if (call) violations.push({ file, imports: call, why: `use the client in ${API_CLIENT}` });
       const wayOut = wayOutIn(file, text);
       if (wayOut) violations.push(wayOut);
+      const rawRequest = rawRequestIn(file, text);
+      if (rawRequest) violations.push(rawRequest);
       for (const { specifier, statement } of importsIn(text)) {
         if (!specifier.startsWith('.')) {
           const why = whyPackageForbidden(file, specifier);

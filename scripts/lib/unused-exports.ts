@@ -9,6 +9,8 @@ import { dirname, join, relative, resolve } from 'node:path';
 import { sources } from './layering.ts';
 
 const EXPORT = /^export (?:async )?(?:abstract )?(?:function\*?|class|const|let) (\w+)/gm;
+/** The test of all messages imports these, without naming them. */
+const MESSAGE = /^export const \w+ = declareMessage\(/gm;
 const IMPORT = /^\s*(?:import|export)\s+([^'";]*?)\s*from\s*'(\.[^']+)'|import\(\s*'(\.[^']+)'/gm;
 
 /** The console's build imports the views of features. */
@@ -24,7 +26,8 @@ export async function findUnusedExports(root: string): Promise<readonly UnusedEx
     for await (const file of sources(root, folder)) {
       const text = await readFile(join(root, file), 'utf8');
       if (!/^(scripts|test)\//.test(file) && !GENERATED_OR_ENTRY.test(file)) {
-        for (const [, name = ''] of text.matchAll(EXPORT)) exported.push({ file, name });
+        for (const [, name = ''] of text.replace(MESSAGE, '').matchAll(EXPORT))
+          exported.push({ file, name });
       }
       for (const [, names = '*', from, dynamic = ''] of text.matchAll(IMPORT)) {
         const target = relative(root, resolve(root, dirname(file), from ?? dynamic));

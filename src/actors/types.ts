@@ -14,7 +14,7 @@ export type AskResult<R> =
 
 /**
  * `unreachable`: the actor is on another node, and `ask` works only locally. To get an answer from
- * another node, use src/extension/orders.
+ * another node, declare a message: see messages/message.ts.
  */
 export type AskFailure = 'timeout' | 'rejected' | 'dead' | 'unreachable' | 'aborted';
 

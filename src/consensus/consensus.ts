@@ -8,6 +8,7 @@ import { NONCE_BYTES } from './lineage/lineage.ts';
 import { Member } from './member.ts';
 import type { WitnessRole } from './member-parts.ts';
 import { recoverState } from './open-state.ts';
+import { createOwnInbox } from './own-inbox.ts';
 import type { ConsensusMember } from './types.ts';
 import { VersionedMachine } from './versioned-machine.ts';
 import { INTEGRITY_LEVEL, OUR_LEVELS } from './versions.ts';
@@ -55,7 +56,14 @@ export async function startMember(
     initial,
   );
   const member = new Member(
-    { ...components, raft, initial, stateMachine: machine, witness },
+    {
+      ...components,
+      inbox: createOwnInbox(components),
+      raft,
+      initial,
+      stateMachine: machine,
+      witness,
+    },
     options,
   );
   member.start();

@@ -12,12 +12,15 @@ import type {
   RaftStatus,
   Term,
 } from '../../raft/types.ts';
+import { askPeer } from '../actors/messages/message.ts';
 import { sleep } from '../lib/async.ts';
 import type { Clock } from '../lib/clock.ts';
 import { hasCode, messageOf, SkeinError } from '../lib/errors.ts';
+import type { Infer } from '../lib/schema.ts';
 import type { Mesh } from '../mesh/types.ts';
 import type { Engine } from './engine.ts';
 import type { Leadership } from './leadership.ts';
+import { CONTROL } from './messages.ts';
 import { diskSilence } from './read-barrier.ts';
 
 /** `changed`: leadership or the configuration changed during the probe. Check again. */
@@ -26,23 +29,8 @@ export type QuorumProbeOutcome =
   | { readonly kind: 'needed'; readonly why: string }
   | { readonly kind: 'changed' };
 
-/** The RPC method by which the leader receives commands. */
-export const CONTROL_METHOD = 'consensus.control';
-
-export type ControlCommand = {
-  readonly order: 'add' | 'add-witness' | 'remove' | 'transfer' | 'ping';
-  /**
-   * The node concerned; none for a ping, which only checks that the leader answers; a transfer
-   * without a node goes to the most up-to-date voter.
-   */
-  readonly node: NodeId | undefined;
-};
-
-/** `again`: not now, or not here; the sender retries. */
-type ControlAnswer =
-  | { readonly kind: 'done'; readonly fitness?: Fitness }
-  | { readonly kind: 'refused'; readonly reason: string }
-  | { readonly kind: 'again'; readonly reason: string };
+type ControlCommand = Exclude<Infer<typeof CONTROL.body>, { order: 'ping' }>;
+type ControlAnswer = Infer<typeof CONTROL.answer>;
 
 export type ControlComponents = {
   readonly mesh: Mesh;
@@ -62,7 +50,6 @@ export type ControlComponents = {
 };
 
 const DEADLINE_MS = 15_000;
-const ATTEMPT_MS = 5_000;
 const PAUSE_MS = 50;
 const HANDING_OVER = { kind: 'again', reason: 'leadership is being handed over' } as const;
 
@@ -99,16 +86,8 @@ export class Control {
   }
 
   /** Serves a command from the network on the leader. */
-  async serve(body: unknown): Promise<ControlAnswer> {
-    const { order, node } = (body ?? {}) as Partial<Record<string, unknown>>;
-    if (order === 'ping') return this.#answerPing();
-    const known =
-      order === 'add' || order === 'add-witness' || order === 'remove' || order === 'transfer';
-    const named = typeof node === 'string' && node !== '';
-    if (!known || !(named || (order === 'transfer' && (node === undefined || node === null)))) {
-      return { kind: 'refused', reason: 'the order cannot be read' };
-    }
-    return this.#carryOut({ order, node: named ? node : undefined });
+  async serve(command: Infer<typeof CONTROL.body>): Promise<ControlAnswer> {
+    return command.order === 'ping' ? this.#answerPing() : this.#carryOut(command);
   }
 
   /**
@@ -150,13 +129,8 @@ export class Control {
     if (leader === undefined) return { kind: 'again', reason: 'no leader is known' };
     if (leader === mesh.self) return this.#carryOut(order);
     try {
-      const answer = await mesh.request(leader, CONTROL_METHOD, order, {
-        deadlineMs: ATTEMPT_MS,
-        signal: this.#shutdown.signal,
-      });
-      const { kind, reason } = (answer ?? {}) as Partial<Record<string, unknown>>;
-      if (kind === 'done') return { kind };
-      return { kind: kind === 'refused' ? 'refused' : 'again', reason: String(reason) };
+      const { signal } = this.#shutdown;
+      return await askPeer(mesh, CONTROL, { peer: leader, body: order, signal });
     } catch (error) {
       if (hasCode(error, 'aborted') && this.#shutdown.signal.aborted) throw error;
       return { kind: 'again', reason: messageOf(error) };
@@ -168,13 +142,13 @@ export class Control {
     if (status.role !== 'leader') return { kind: 'again', reason: 'this node does not lead' };
     switch (order) {
       case 'transfer':
-        return this.#transfer(status, node);
+        return this.#transfer(status, node ?? undefined);
       case 'add':
-        return this.#add(status, { kind: 'add-learner', node: node ?? '' });
+        return this.#add(status, { kind: 'add-learner', node });
       case 'add-witness':
-        return this.#add(status, { kind: 'add-witness', node: node ?? '' });
+        return this.#add(status, { kind: 'add-witness', node });
       default:
-        return this.#remove(status, node ?? '');
+        return this.#remove(status, node);
     }
   }
 
@@ -261,7 +235,7 @@ export class Control {
       return { kind: 'refused', reason: `${target} is a witness, which cannot take over` };
     }
     engine.use((raft) => raft.transferLeadership(target));
-    const endMs = clock.monotonicMs() + ATTEMPT_MS / 2;
+    const endMs = clock.monotonicMs() + CONTROL.deadlineMs / 2;
     while (clock.monotonicMs() < endMs) {
       const { leader } = leadership;
       if (leader !== undefined && leader !== status.id) {

@@ -5,16 +5,31 @@
  * the member may return with another version.
  */
 
+import * as v from 'valibot';
 import type { NodeId, RaftStatus } from '../../raft/types.ts';
+import type { Inbox } from '../actors/messages/inbox.ts';
+import { askPeer, declareMessage, NO_BODY } from '../actors/messages/message.ts';
 import type { Clock } from '../lib/clock.ts';
 import { hasCode, messageOf, SkeinError } from '../lib/errors.ts';
 import type { Logger } from '../lib/logger.ts';
+import { count } from '../lib/schema.ts';
 import type { Mesh } from '../mesh/types.ts';
 import { encodeGroupCommand } from './group-command.ts';
 import { commonLevel, FIRST_LEVELS, type LevelRange, OUR_LEVELS, parseLevels } from './versions.ts';
 
-/** The RPC method that returns a member's levels. */
-const LEVELS_METHOD = 'consensus.levels';
+/** Returns the feature levels that a member supports, and the level that it has applied. */
+export const MEMBER_LEVELS = declareMessage({
+  method: 'consensus.levels',
+  senders: ['replica', 'witness'],
+  body: NO_BODY,
+  answer: v.object({
+    min: count,
+    max: count,
+    level: v.optional(count),
+    product: v.optional(v.string(), ''),
+  }),
+  deadlineMs: 5000,
+});
 
 export type LevelOptions = {
   /**
@@ -50,6 +65,7 @@ export type LevelReport = {
 
 export type LevelKeeperComponents = Pick<LevelOptions, 'isOnTrial'> & {
   readonly mesh: Mesh;
+  readonly inbox: Inbox;
   readonly clock: Clock;
   readonly logger: Logger;
   /** Returns the cluster's level. */
@@ -70,7 +86,7 @@ type Hold = {
 
 type MemberParts = Pick<
   LevelKeeperComponents,
-  'mesh' | 'clock' | 'logger' | 'propose' | 'onFatal'
+  'mesh' | 'inbox' | 'clock' | 'logger' | 'propose' | 'onFatal'
 > & {
   readonly stateMachine: { readonly level: number; fault(level: number): SkeinError | undefined };
   readonly readBarrier: () => Promise<void>;
@@ -78,13 +94,12 @@ type MemberParts = Pick<
 };
 
 const RAISE_AFTER_MS = 30_000;
-const ASK_DEADLINE_MS = 5_000;
 /** Interval of checks, and of repeated proposals of an entry that was not committed. */
 const ROUND_MS = 500;
 const PROPOSE_AGAIN_MS = 5_000;
 
 /**
- * Assumed of a member that does not serve LEVELS_METHOD. It is asked again every round: a member of
+ * Assumed of a member that does not serve MEMBER_LEVELS. It is asked again every round: a member of
  * any release connects before its consensus has started.
  */
 const NOT_SERVED: MemberLevels = { ...FIRST_LEVELS, product: '' };
@@ -127,8 +142,8 @@ export class LevelKeeper {
   }
 
   start(): void {
-    const { mesh, level, isOnTrial } = this.#components;
-    mesh.serve(LEVELS_METHOD, async () => {
+    const { mesh, inbox, level, isOnTrial } = this.#components;
+    inbox.serve(MEMBER_LEVELS, async () => {
       // Peers treat this error as NOT_SERVED: they do not raise the level, and ask again.
       if (isOnTrial && (await isOnTrial()))
         throw new SkeinError('remote-failed', 'this version is on trial');
@@ -212,13 +227,12 @@ export class LevelKeeper {
     const { mesh, logger } = this.#components;
     this.#asking.add(peer);
     try {
-      const options = { deadlineMs: ASK_DEADLINE_MS, signal: this.#shutdown.signal };
-      const answer = await mesh.request(peer, LEVELS_METHOD, {}, options);
-      const { level, product } = (answer ?? {}) as { level?: unknown; product?: unknown };
+      const answer = await askPeer(mesh, MEMBER_LEVELS, { peer, signal: this.#shutdown.signal });
+      const { level, product } = answer;
       const understood = parseLevels(answer);
       if (understood === undefined) return;
-      this.#known.set(peer, { ...understood, product: String(product ?? '') });
-      if (Number.isSafeInteger(level)) this.#mustUnderstand(level as number, peer);
+      this.#known.set(peer, { ...understood, product });
+      if (level !== undefined) this.#mustUnderstand(level, peer);
     } catch (error) {
       if (hasCode(error, 'remote-failed')) this.#known.set(peer, NOT_SERVED);
       else

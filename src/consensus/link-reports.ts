@@ -5,24 +5,26 @@
  */
 
 import type { NodeId } from '../../raft/types.ts';
+import type { Inbox } from '../actors/messages/inbox.ts';
+import { askPeer } from '../actors/messages/message.ts';
 import type { Clock, Timer } from '../lib/clock.ts';
 import { hasCode } from '../lib/errors.ts';
 import type { PathMesh, PeerPath } from '../mesh/paths.ts';
 import type { Mesh } from '../mesh/types.ts';
+import { LINK_REPORT } from './messages.ts';
 import type { LinkReport } from './placement.ts';
 
 export type LinkReportsComponents = {
-  readonly mesh: Pick<Mesh, 'self' | 'peers' | 'serve' | 'request'> & Pick<PathMesh, 'onPath'>;
+  readonly mesh: Pick<Mesh, 'self' | 'peers' | 'request'> & Pick<PathMesh, 'onPath'>;
+  readonly inbox: Inbox;
   readonly clock: Clock;
 };
 
 type Obstacle = keyof LinkReport | undefined;
 
-const METHOD = 'consensus.links';
 /** A change counts when it has lasted this long: a link may be relayed while its peer restarts. */
 const SETTLE_MS = 10_000;
-const DEADLINE_MS = 5000;
-const NO_OBSTACLES: LinkReport = { relayed: [], hiddenFrom: [] };
+const RETRY_MS = 5000;
 
 export class LinkReports {
   readonly #components: LinkReportsComponents;
@@ -43,10 +45,10 @@ export class LinkReports {
   #isSending = false;
 
   constructor(components: LinkReportsComponents) {
-    const { mesh } = components;
+    const { mesh, inbox } = components;
     this.#components = components;
     mesh.onPath((peer, path) => this.#observe(peer, path));
-    mesh.serve(METHOD, async (body, from) => void this.#received.set(from, parseReport(body)));
+    inbox.serve(LINK_REPORT, (report, from) => void this.#received.set(from, report));
   }
 
   /** The last report of `node`; undefined if it has sent none. */
@@ -93,26 +95,18 @@ export class LinkReports {
     if (this.#isSending || report === undefined) return;
     if (reign.leader === undefined || reign.leader === mesh.self) return;
     this.#isSending = true;
-    const isDone = await mesh
-      .request(reign.leader, METHOD, report, { deadlineMs: DEADLINE_MS })
-      .then(
-        () => true,
-        // Release 0.3.0 does not serve the method.
-        (error: unknown) => hasCode(error, 'remote-failed', 'not-admitted', 'aborted'),
-      );
+    const isDone = await askPeer(mesh, LINK_REPORT, { peer: reign.leader, body: report }).then(
+      () => true,
+      // Release 0.3.0 does not serve the method.
+      (error: unknown) => hasCode(error, 'remote-failed', 'not-admitted', 'aborted'),
+    );
     this.#isSending = false;
     if (reign !== this.#reign || report !== this.#own) void this.#send();
-    else if (!isDone) clock.after(DEADLINE_MS, () => void this.#send());
+    else if (!isDone) clock.after(RETRY_MS, () => void this.#send());
   }
 }
 
 function obstacleOf({ via, behindNat, canDialUs }: PeerPath): Obstacle {
   if (via !== undefined) return 'relayed';
   return behindNat && canDialUs === false ? 'hiddenFrom' : undefined;
-}
-
-function parseReport(body: unknown): LinkReport {
-  const { relayed, hiddenFrom } = (body ?? {}) as Partial<Record<string, unknown>>;
-  if (!Array.isArray(relayed) || !Array.isArray(hiddenFrom)) return NO_OBSTACLES;
-  return { relayed: relayed.map(String), hiddenFrom: hiddenFrom.map(String) };
 }

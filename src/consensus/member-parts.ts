@@ -2,6 +2,7 @@
 
 import type { RaftNode } from '../../raft/raw-node.ts';
 import type { Entry, InitialState, ProposeOutcome, RaftStatus } from '../../raft/types.ts';
+import type { Inbox } from '../actors/messages/inbox.ts';
 import { LeaseClock } from './clocks.ts';
 import { ConsensusMetrics } from './consensus-metrics.ts';
 import { type ConsensusComponents, type ConsensusOptions, timingOf } from './consensus-options.ts';
@@ -25,6 +26,7 @@ export type WitnessRole = {
 };
 
 export type MemberComponents = ConsensusComponents & {
+  readonly inbox: Inbox;
   readonly raft: RaftNode;
   /** The stored state from which `raft` was created. */
   readonly initial: InitialState;

@@ -19,10 +19,10 @@ import { abortableWait, abortError } from '../lib/async.ts';
 import { SkeinError } from '../lib/errors.ts';
 import type { PeerEvent } from '../mesh/types.ts';
 import type { ConsensusOptions } from './consensus-options.ts';
-import { CONTROL_METHOD } from './control.ts';
 import { encodeGroupCommand } from './group-command.ts';
 import type { LevelReport } from './level-keeper.ts';
 import { createParts, type MemberComponents, type MemberParts } from './member-parts.ts';
+import { CONTROL, MEMBER_STATUS } from './messages.ts';
 import { diskSilence } from './read-barrier.ts';
 import type { OldestStored } from './storage.ts';
 import {
@@ -33,7 +33,6 @@ import {
   type ProposeOptions,
   type ProposeResult,
   READ_DEADLINE_MS,
-  STATUS_METHOD,
   type Submission,
   type SubmitOptions,
 } from './types.ts';
@@ -70,15 +69,15 @@ export class Member implements ConsensusMember {
   }
 
   start(): void {
-    const { mesh, initial } = this.#components;
+    const { mesh, inbox, initial } = this.#components;
     const { engine, links, succession, proposals, snapshotter, levels, pace } = this.#parts;
     snapshotter.begin(initial.retained?.entries ?? []);
     proposals.start();
-    mesh.serve(CONTROL_METHOD, (body, from) => {
+    inbox.serve(CONTROL, (command, from) => {
       links.requireReplica(from);
-      return succession.control.serve(body);
+      return succession.control.serve(command);
     });
-    mesh.serve(STATUS_METHOD, () => Promise.resolve(this.status()));
+    inbox.serve(MEMBER_STATUS, () => this.status());
     this.#forgetPeers = mesh.onPeer((event) => this.#onPeer(event));
     levels.start();
     pace.start();

@@ -8,9 +8,12 @@
  */
 
 import type { Fitness, NodeId, RaftStatus } from '../../raft/types.ts';
+import { askPeer } from '../actors/messages/message.ts';
+import type { Infer } from '../lib/schema.ts';
 import type { Mesh } from '../mesh/types.ts';
-import { CONTROL_METHOD, type QuorumProbeOutcome } from './control.ts';
+import type { QuorumProbeOutcome } from './control.ts';
 import { removalFault } from './membership.ts';
+import { CONTROL } from './messages.ts';
 
 export type QuorumProbeComponents = {
   readonly mesh: Pick<Mesh, 'request'>;
@@ -60,8 +63,8 @@ export class QuorumProbe {
     const options = { deadlineMs: ANSWER_MS, signal: this.#shutdown.signal };
     const answers = await Promise.all(
       nodes.map((node) =>
-        mesh.request(node, CONTROL_METHOD, { order: 'ping' }, options).then(
-          (answer) => [[node, parseAnswer(answer)] as const],
+        askPeer(mesh, CONTROL, { ...options, peer: node, body: { order: 'ping' } }).then(
+          (answer) => [[node, probeAnswerOf(answer)] as const],
           () => [],
         ),
       ),
@@ -80,8 +83,8 @@ export class QuorumProbe {
 }
 
 /** A member of release 0.5.0 or earlier names no fitness, and counts as fit. */
-function parseAnswer(answer: unknown): ProbeAnswer {
-  const { kind, fitness } = (answer ?? {}) as Partial<Record<string, unknown>>;
-  if (kind !== 'done') return 'disk-silent';
+function probeAnswerOf(answer: Infer<typeof CONTROL.answer>): ProbeAnswer {
+  if (answer.kind !== 'done') return 'disk-silent';
+  const { fitness } = answer;
   return fitness === 'impaired' || fitness === 'stalled' ? fitness : 'fit';
 }

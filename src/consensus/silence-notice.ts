@@ -5,9 +5,10 @@
  */
 
 import type { NodeId } from '../../raft/types.ts';
+import { askPeer } from '../actors/messages/message.ts';
 import { hasCode } from '../lib/errors.ts';
 import type { Mesh } from '../mesh/types.ts';
-import { DOUBT_METHOD, type Doubt } from './types.ts';
+import { DOUBT } from './messages.ts';
 
 /** A shorter silence only means that the thread is busy. */
 const NOTICE_AFTER_MS = 1_000;
@@ -33,8 +34,8 @@ export class SilenceNotice {
     }
     if (leader === undefined || leader === this.#mesh.self || leader === this.#told) return;
     this.#told = leader;
-    const doubt: Doubt = { silentMs: silentMs + PROBE_INTERVAL_MS };
-    this.#mesh.request(leader, DOUBT_METHOD, doubt, { deadlineMs: DEADLINE_MS }).catch((error) => {
+    const body = { silentMs: silentMs + PROBE_INTERVAL_MS };
+    askPeer(this.#mesh, DOUBT, { peer: leader, body, deadlineMs: DEADLINE_MS }).catch((error) => {
       // Do not resend to a leader that does not watch the members' liveness yet: it asks each
       // member when it starts watching.
       if (!hasCode(error, 'remote-failed', 'not-leader')) this.#told = undefined;

@@ -3,9 +3,11 @@
 import { isWitness } from '../../raft/quorum.ts';
 import type { RaftNode } from '../../raft/raw-node.ts';
 import type { LogIndex, Message, NodeId, SnapshotMeta } from '../../raft/types.ts';
+import type { Inbox } from '../actors/messages/inbox.ts';
 import type { ConsensusComponents, ConsensusOptions } from './consensus-options.ts';
 import type { Engine } from './engine.ts';
 import type { ForkGuard } from './lineage/fork-guard.ts';
+import { SEND_SNAPSHOT } from './messages.ts';
 import { atLevel } from './open-state.ts';
 import type { SnapshotVerdict } from './snapshot/receiver.ts';
 import { lowestMatchIndex, Snapshotter } from './snapshot/snapshotter.ts';
@@ -13,12 +15,6 @@ import { SnapshotTransfer } from './snapshot/transfer.ts';
 import { malformed, type SnapshotProtection } from './snapshot/wire.ts';
 import type { VersionedMachine } from './versioned-machine.ts';
 import { FIRST_LEVELS, INTEGRITY_LEVEL } from './versions.ts';
-
-/**
- * The RPC method by which a witness asks the leader for a snapshot. The body is the lowest index
- * that the snapshot must cover.
- */
-export const SNAPSHOT_METHOD = 'witness.snapshot';
 
 /** Keeps a member's log short: with snapshots of its own or, on a witness, with the leader's. */
 export type SnapshotKeeper = Pick<
@@ -34,6 +30,7 @@ export type SnapshotKeeper = Pick<
 };
 
 export type KeeperComponents = ConsensusComponents & {
+  readonly inbox: Inbox;
   readonly protection: SnapshotProtection;
   readonly stateMachine: VersionedMachine;
   readonly forkGuard: Pick<ForkGuard, 'epochs' | 'admitsSnapshot'>;
@@ -90,7 +87,7 @@ function createSnapshotter(
   snapshotIndex: LogIndex,
   options: Options,
 ): Snapshotter {
-  const { mesh, storage, stateMachine, clock, logger } = components;
+  const { inbox, storage, stateMachine, clock, logger } = components;
   const { raft, engine, transfer, use, onFatal } = components;
   const snapshotter = new Snapshotter(
     {
@@ -113,8 +110,8 @@ function createSnapshotter(
     const { confState, progress } = raft.status();
     return isWitness(confState, witness) && progress.some(({ node }) => node === witness);
   };
-  mesh.serve(SNAPSHOT_METHOD, async (index, from) => {
-    if (typeof index !== 'number' || !leads(from) || transfer.isSending(from)) return;
+  inbox.serve(SEND_SNAPSHOT, async (index, from) => {
+    if (!leads(from) || transfer.isSending(from)) return;
     if ((await snapshotter.reach(index)) && leads(from)) {
       transfer.send({ to: from, term: raft.status().term });
     }

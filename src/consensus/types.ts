@@ -87,15 +87,6 @@ export type ProposeResult =
   /** May or may not have taken effect. */
   | { readonly kind: 'unknown'; readonly reason: string };
 
-/** The RPC method that returns a member's status. */
-export const STATUS_METHOD = 'consensus.status';
-
-/** The RPC method by which a member has the leader ask for its state again; its body is a Doubt. */
-export const DOUBT_METHOD = 'liveness.doubt';
-
-/** `silentMs`: for how long the member's main thread has given no sign of life. */
-export type Doubt = { readonly silentMs: number };
-
 export type ConsensusStatus = {
   readonly nodeId: NodeId;
   readonly role: Role;
@@ -125,12 +116,6 @@ export type LeadershipEvent =
   /** This node leads `term`, and has applied all entries of earlier terms. */
   | { readonly kind: 'gained'; readonly term: Term; readonly election?: Election }
   | { readonly kind: 'lost'; readonly term: Term; readonly stepDown?: StepDown };
-
-/**
- * The RPC method that has a witness delete its log up to the index in the body, and older snapshots.
- * It answers at once with `OldestStored`: ask again until that shows it done.
- */
-export const DISCARD_METHOD = 'witness.discard';
 
 /** A witness votes and keeps the log, but has no state machine; see raft/witness.ts. */
 export type MemberKind = 'replica' | 'witness';

@@ -4,16 +4,17 @@
  * problem.
  */
 
+import { askPeer } from '../actors/messages/message.ts';
 import type { Explanation, Problem } from '../contracts/diagnostics.ts';
 import type { NodeStatusReport } from '../control/types.ts';
 import type { Mesh } from '../mesh/types.ts';
 import { failedChecks, lostWitnesses, withoutRepeats } from './overview/compose.ts';
-import { type Findings, HEALTH_METHOD } from './types.ts';
+import type { Findings } from './types.ts';
+import { HEALTH_CHECKS } from './visible-health.ts';
 import { refTo } from './why/common/refs.ts';
 
 type OwnView = { readonly status: NodeStatusReport; readonly leadership: Explanation };
 
-const HEALTH_DEADLINE_MS = 3000;
 const ALONE = { affected: [], affectedCount: 0 };
 
 /**
@@ -26,14 +27,12 @@ export async function gatherFindings(
   ofObjects: readonly Problem[],
 ): Promise<Findings> {
   const healthOf = async (peer: string) =>
-    peer === status.peer
-      ? status.health
-      : mesh.request(peer, HEALTH_METHOD, {}, { deadlineMs: HEALTH_DEADLINE_MS });
+    peer === status.peer ? status.health : askPeer(mesh, HEALTH_CHECKS, { peer });
   const replicas = status.members.filter(({ role }) => !role.endsWith('worker'));
   const silentNodes: string[] = [];
   const ofChecks = replicas.map(async ({ node, peer }) => {
     const health = await healthOf(peer).catch(() => undefined);
-    if (Array.isArray(health)) return failedChecks({ node, health });
+    if (health !== undefined) return failedChecks({ node, health });
     silentNodes.push(node);
     return [];
   });

@@ -1,5 +1,6 @@
 /** What a node starts of the diagnostics, in this order: the journal, then everything else. */
 
+import type { Inbox } from '../actors/messages/inbox.ts';
 import type { DiagnosticRoutes } from '../api/server/diagnostic-routes.ts';
 import type { Consensus } from '../consensus/types.ts';
 import type { ConsoleServer } from '../contracts/console-session.ts';
@@ -22,8 +23,8 @@ import { controlRoutes } from './routes/control-routes.ts';
 import { mountApiRoutes } from './routes/mount.ts';
 import type { ProberComponents } from './traffic/protocol.ts';
 import { serveProbes } from './traffic/serve.ts';
-import { type Answers, HEALTH_METHOD } from './types.ts';
-import { withVisibleHealth } from './visible-health.ts';
+import type { Answers } from './types.ts';
+import { HEALTH_CHECKS, withVisibleHealth } from './visible-health.ts';
 import type { WhyExtension } from './why/common/explainer.ts';
 
 export { createJournalController } from './journal/journal-controller.ts';
@@ -31,6 +32,7 @@ export { accessOf } from './routes/access.ts';
 
 type JournalComponents = {
   readonly mesh: Mesh;
+  readonly inbox: Inbox;
   readonly consensus: Pick<Consensus, 'onLeadership'>;
   readonly members: MemberList;
   readonly clock: Clock;
@@ -90,12 +92,12 @@ export function startDiagnostics(
   components: DiagnosticsComponents,
   options: { readonly nodeName: string; readonly directory: string },
 ): Diagnostics {
-  const { client, network, clock } = components;
+  const { inbox, client, network, clock } = components;
   const { members, stop } = startOwnHistory(components, options);
   serveOwnPaths(components);
-  serveProbes(components.mesh, components);
-  serveProxyProbes(components.mesh);
-  components.mesh.serve(HEALTH_METHOD, async () => withVisibleHealth(components.status()).health);
+  serveProbes(inbox, components);
+  serveProxyProbes(inbox);
+  inbox.serve(HEALTH_CHECKS, () => withVisibleHealth(components.status()).health);
   const { networkPolicy } = network;
   const handlers = {
     ...viewHandlers({ members, client, clock, networkPolicy }),

@@ -40,9 +40,6 @@ export type Findings = {
   readonly silentNodes: readonly string[];
 };
 
-/** The mesh method that returns a replica's health checks. */
-export const HEALTH_METHOD = 'node.health';
-
 type Question = Readonly<Record<string, unknown>>;
 
 /** A time in a namespace, in ISO 8601. Without `untilTime` it reaches to the present. */

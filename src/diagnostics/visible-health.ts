@@ -3,8 +3,19 @@
  * names of objects in other namespaces. Pure.
  */
 
+import * as v from 'valibot';
+import { anyRecord, declareMessage, NO_BODY } from '../actors/messages/message.ts';
 import type { NodeStatusReport } from '../control/types.ts';
 import type { ReadAccess } from './types.ts';
+
+/** Returns a replica's health checks. */
+export const HEALTH_CHECKS = declareMessage({
+  method: 'node.health',
+  senders: ['replica'],
+  body: NO_BODY,
+  answer: v.array(anyRecord<NodeStatusReport['health'][number]>()),
+  deadlineMs: 3000,
+});
 
 const NAMED_KINDS = ['Service', 'Pod'];
 const WITHOUT_NAMES =

@@ -9,6 +9,9 @@ import type { DiskUse } from '../../agents/node/pods/images/gc-policy.ts';
 import type { PeerImages } from '../../agents/node/pods/images/peer-images.ts';
 import type { Removal } from '../../agents/node/pods/images/removal.ts';
 import type { ImageStore, StoredImage } from '../../agents/node/pods/images/store.ts';
+import type { Inbox } from '../actors/messages/inbox.ts';
+import type { OrderReceiver } from '../actors/orders/receiver.ts';
+import type { OrderSender } from '../actors/orders/sender.ts';
 import type { Authorizer } from '../api/auth/authorizer.ts';
 import type { LiveKinds } from '../api/custom/live-kinds.ts';
 import type { Listener } from '../api/http/listener.ts';
@@ -33,8 +36,6 @@ import type { NodeConfig } from '../settings/settings.ts';
 import type { StoreState } from '../store/state.ts';
 import type { Store, StoreReader } from '../store/types.ts';
 import type { ObjectApiComponents } from './object-api-port.ts';
-import type { OrderReceiver } from './orders/receiver.ts';
-import type { OrderSender } from './orders/sender.ts';
 
 /** `incarnation` differs after each start of the process. */
 type Incarnate = { readonly incarnation: string };
@@ -43,6 +44,7 @@ type Incarnate = { readonly incarnation: string };
 export type NodeBasics = {
   readonly core: {
     readonly mesh: Mesh & Incarnate;
+    readonly inbox: Inbox;
     /** On a worker, a partial copy. */
     readonly store: StoreReader & Pick<Store, 'readBarrier'>;
     readonly cluster: ClusterSettings;

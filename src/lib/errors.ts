@@ -20,6 +20,7 @@ export const ERROR_CODES = {
     'The node has become a worker or a replica, or has changed its runtime, and must start again.',
   'stream-closed': 'The other side closed the stream before the exchange was complete.',
   'frame-too-large': 'A frame exceeds the limit of its protocol.',
+  'message-invalid': 'A request or answer of another node does not fit its declared schema.',
   overloaded: 'Too much of this work is under way here; it may be tried again later.',
   'remote-failed': 'The peer does not serve the request, or its handler failed unexpectedly.',
   'outbound-failed': 'A call to a server outside the cluster failed, at that server or at a proxy.',

@@ -22,6 +22,12 @@ export const finite = v.pipe(v.number(), v.finite());
 /** A finite number that is not negative. */
 export const amount = v.pipe(v.number(), v.finite(), v.minValue(0));
 
+/** A whole number that is not negative. */
+export const count = v.pipe(v.number(), v.safeInteger(), v.minValue(0));
+
+/** Binary data. */
+export const bytes = v.custom<Uint8Array>((value) => value instanceof Uint8Array);
+
 /** A string that matches `pattern`. */
 export const matching = (pattern: RegExp) => v.pipe(v.string(), v.regex(pattern));
 
@@ -55,10 +61,15 @@ export function expectValid<S extends v.GenericSchema>(
 ): Infer<S> {
   const { issues } = v.safeParse(schema, value, { abortEarly: true });
   if (issues === undefined) return value as Infer<S>;
+  throw new SkeinError('data-damaged', malformedText(what, issues[0]));
+}
+
+/** Says that `what` is malformed, and in which field. */
+export function malformedText(what: string, issue: v.BaseIssue<unknown>): string {
   // Sanitize the path: the sender has chosen its keys, and the message may reach a terminal.
   const path = v
-    .getDotPath(issues[0])
+    .getDotPath(issue)
     ?.slice(0, PATH_CHARACTERS_MAX)
     .replace(/[^ -~]/g, '?');
-  throw new SkeinError('data-damaged', `${what} is malformed${path ? ` at ${path}` : ''}`);
+  return `${what} is malformed${path ? ` at ${path}` : ''}`;
 }

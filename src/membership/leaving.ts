@@ -3,21 +3,29 @@
  * itself, because it stops partway through.
  */
 
+import type { Inbox } from '../actors/messages/inbox.ts';
+import { askPeer, declareMessage, NO_BODY, UNCHECKED } from '../actors/messages/message.ts';
 import { hasCode, messageOf, SkeinError } from '../lib/errors.ts';
 import type { Mesh } from '../mesh/types.ts';
 import type { StoreReader } from '../store/types.ts';
 import { memberOfPeer } from './members.ts';
 
-const LEAVE_METHOD = 'node.leave';
-const LEAVE_DEADLINE_MS = 30_000;
+export const LEAVE = declareMessage({
+  method: 'node.leave',
+  senders: ['replica'],
+  body: NO_BODY,
+  answer: UNCHECKED,
+  deadlineMs: 30_000,
+  concurrentMax: 16,
+});
 
 /** Removes members that ask for it. */
 export function serveLeaving(
-  mesh: Pick<Mesh, 'serve'>,
+  inbox: Inbox,
   store: StoreReader,
   remove: (node: string) => Promise<unknown>,
 ): void {
-  mesh.serve(LEAVE_METHOD, async (_body, from) => {
+  inbox.serve(LEAVE, async (_body, from) => {
     const member = memberOfPeer(store, from);
     if (member !== undefined) await remove(member.node);
     return {};
@@ -32,7 +40,7 @@ export async function requestLeave(mesh: Pick<Mesh, 'peers' | 'request'>): Promi
   let why = 'no other member is connected';
   for (const { peer } of mesh.peers().filter((one) => one.connected && !one.witness)) {
     try {
-      await mesh.request(peer, LEAVE_METHOD, {}, { deadlineMs: LEAVE_DEADLINE_MS });
+      await askPeer(mesh, LEAVE, { peer });
       return {};
     } catch (error) {
       // Release 0.2.0 does not serve the method.

@@ -4,19 +4,21 @@
  * step is idempotent, so that an interrupted removal can be repeated.
  */
 
+import { askPeer } from '../actors/messages/message.ts';
 import { isNotFound } from '../client/errors.ts';
 import type { Client } from '../client/types.ts';
-import { type Consensus, STATUS_METHOD } from '../consensus/types.ts';
+import { MEMBER_STATUS } from '../consensus/messages.ts';
+import type { Consensus } from '../consensus/types.ts';
 import type { MemberRecord, WitnessRecord } from '../data-directory/data-dir.ts';
 import { hasCode, messageOf, SkeinError } from '../lib/errors.ts';
 import type { Logger } from '../lib/logger.ts';
 import type { Mesh } from '../mesh/types.ts';
 import { NODE_GONE } from '../resources/core/pod/disruption.ts';
 import type { Store } from '../store/types.ts';
-import { REPORT_METHOD } from './liveness/protocol.ts';
+import { LIVENESS_REPORT } from './liveness/protocol.ts';
 import { deleteMember, memberOfNode, memberOfPeer, readAllNodes } from './members.ts';
 import { returnTokenKey, withdrawOffer } from './return-offer.ts';
-import { REMOVED_METHOD } from './witness-protocol.ts';
+import { REMOVED } from './witness-protocol.ts';
 import { readWitnesses, witnessOfName } from './witness-records.ts';
 import { changeWitness } from './witnesses.ts';
 import { workerOfNode } from './worker-records.ts';
@@ -47,12 +49,6 @@ export type Removed = {
    */
   readonly untold: string | undefined;
 };
-
-/**
- * A busy machine may need a moment; a dead one causes no delay, because its connections have
- * failed.
- */
-const TELL_DEADLINE_MS = 5000;
 
 /** Returns the error of a node that was removed, with the remedy. */
 export function removedError(clusterId: string, root: string): SkeinError {
@@ -151,8 +147,7 @@ async function tell(
   { mesh, clusterId }: GroupComponents,
   peer: string,
 ): Promise<string | undefined> {
-  const options = { deadlineMs: TELL_DEADLINE_MS };
-  return mesh.request(peer, REMOVED_METHOD, { clusterId }, options).then(
+  return askPeer(mesh, REMOVED, { peer, body: { clusterId } }).then(
     () => undefined,
     (error: unknown) => messageOf(error),
   );
@@ -160,9 +155,9 @@ async function tell(
 
 /** True if the process of `peer` answers now. */
 export async function answers(mesh: Pick<Mesh, 'request'>, peer: string): Promise<boolean> {
-  const options = { deadlineMs: TELL_DEADLINE_MS };
-  // A worker serves only REPORT_METHOD, and release 0.3.0 only STATUS_METHOD.
-  const asked = [STATUS_METHOD, REPORT_METHOD].map((one) => mesh.request(peer, one, {}, options));
+  const to = { peer, deadlineMs: REMOVED.deadlineMs };
+  // A worker serves only LIVENESS_REPORT, and release 0.3.0 only MEMBER_STATUS.
+  const asked = [askPeer(mesh, MEMBER_STATUS, to), askPeer(mesh, LIVENESS_REPORT, to)];
   return Promise.any(asked).then(
     () => true,
     () => false,

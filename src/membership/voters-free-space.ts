@@ -5,16 +5,20 @@
  * before a write is proposed.
  */
 
+import type { Inbox } from '../actors/messages/inbox.ts';
+import { askPeer, declareMessage, UNCHECKED } from '../actors/messages/message.ts';
 import type { ConsensusStatus } from '../consensus/types.ts';
 import type { DiskShortage } from '../data-directory/free-space.ts';
 import { SkeinError } from '../lib/errors.ts';
+import { bytes } from '../lib/schema.ts';
 import type { Mesh, PeerId } from '../mesh/types.ts';
 import type { StoreReader } from '../store/types.ts';
 import type { Growth, WriteGate } from '../store/write-gate.ts';
 import { memberOfPeer } from './members.ts';
 
 export type VotersFreeSpaceComponents = {
-  readonly mesh: Pick<Mesh, 'self' | 'peers' | 'onPeer' | 'serve' | 'request'>;
+  readonly mesh: Pick<Mesh, 'self' | 'peers' | 'onPeer' | 'request'>;
+  readonly inbox: Inbox;
   readonly consensus: { status(): Pick<ConsensusStatus, 'confState'> };
   readonly store: StoreReader;
   readonly freeSpace: { shortage(): DiskShortage | undefined };
@@ -29,9 +33,15 @@ export type VoterFreeSpace = {
 
 /** First byte of a heartbeat; earlier releases ignore the rest. */
 const BEAT = 1;
-/** The RPC method that carries the heartbeat's payload when heartbeats are no longer sent. */
-const FREE_SPACE_METHOD = 'members.free-space';
-const DEADLINE_MS = 5_000;
+
+/** Carries the heartbeat's payload when heartbeats are no longer sent. */
+export const FREE_SPACE = declareMessage({
+  method: 'members.free-space',
+  senders: ['replica'],
+  body: bytes,
+  answer: UNCHECKED,
+  deadlineMs: 5_000,
+});
 
 /** The disks of the other members, as known to one node. */
 export class VotersFreeSpace implements WriteGate {
@@ -43,10 +53,7 @@ export class VotersFreeSpace implements WriteGate {
   constructor(components: VotersFreeSpaceComponents) {
     this.#components = components;
     components.mesh.onPeer(({ peer }) => this.#told.delete(peer));
-    components.mesh.serve(FREE_SPACE_METHOD, async (body, from) => {
-      if (!(body instanceof Uint8Array)) throw new SkeinError('config-invalid', 'bytes expected');
-      this.recordBeat(body, from);
-    });
+    components.inbox.serve(FREE_SPACE, (beat, from) => this.recordBeat(beat, from));
   }
 
   /** Sends this node's state to the peers that lack it. Call it regularly: that also retries. */
@@ -56,9 +63,7 @@ export class VotersFreeSpace implements WriteGate {
     for (const { peer, connected, witness } of mesh.peers()) {
       if (!connected || witness || this.#told.get(peer)?.equals(beat)) continue;
       this.#told.set(peer, beat);
-      mesh
-        .request(peer, FREE_SPACE_METHOD, beat, { deadlineMs: DEADLINE_MS })
-        .catch(() => this.#told.delete(peer));
+      askPeer(mesh, FREE_SPACE, { peer, body: beat }).catch(() => this.#told.delete(peer));
     }
   }
 

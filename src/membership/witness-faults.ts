@@ -6,20 +6,21 @@
  */
 
 import { isDeepStrictEqual } from 'node:util';
+import type { Inbox } from '../actors/messages/inbox.ts';
 import type { Consensus, ConsensusStatus } from '../consensus/types.ts';
 import type { Clock, Timer } from '../lib/clock.ts';
 import { messageOf } from '../lib/errors.ts';
-import { isRecord } from '../lib/is-record.ts';
 import type { Logger } from '../lib/logger.ts';
 import type { JoinableMesh } from '../mesh/mesh.ts';
 import type { PeerInfo } from '../mesh/types.ts';
 import { internalKey } from '../store/keys.ts';
 import type { Store, StoreReader } from '../store/types.ts';
 import { followMembers, putRecord, readMembers } from './members.ts';
-import { DESCRIPTORS_METHOD, DESCRIPTORS_PERIOD_MS } from './witness-protocol.ts';
+import { DESCRIPTORS_PERIOD_MS, WITNESS_DESCRIPTORS } from './witness-protocol.ts';
 
 export type WitnessFaultsComponents = {
-  readonly mesh: Pick<JoinableMesh, 'self' | 'incarnation' | 'peers' | 'serve'>;
+  readonly mesh: Pick<JoinableMesh, 'self' | 'incarnation' | 'peers'>;
+  readonly inbox: Inbox;
   readonly consensus: Pick<Consensus, 'status'>;
   readonly store: Store;
   readonly clock: Clock;
@@ -81,7 +82,7 @@ export function readWitnessFaults(
 
 /** Watches the witnesses until the returned function is called. */
 export function watchWitnessFaults(components: WitnessFaultsComponents): () => void {
-  const { mesh, consensus, store, clock, log } = components;
+  const { mesh, inbox, consensus, store, clock, log } = components;
   const key = keyOf(mesh.self);
   const watched = new Map<string, Watched>();
   let hasWitnesses = false;
@@ -110,10 +111,8 @@ export function watchWitnessFaults(components: WitnessFaultsComponents): () => v
     });
     isWriting = false;
   }
-  mesh.serve(DESCRIPTORS_METHOD, async (body, from) => {
-    // Only witnesses are watched, so the report of any other peer is ignored.
+  inbox.serve(WITNESS_DESCRIPTORS, ({ isExhausted }, from) => {
     const state = watched.get(from);
-    const isExhausted = isRecord(body) && body['isExhausted'] === true;
     if (state !== undefined) state.exhaustedMs = isExhausted ? clock.monotonicMs() : undefined;
     return {};
   });

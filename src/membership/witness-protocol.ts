@@ -3,25 +3,12 @@
  * so the replicas send it the list of members, without the node names.
  */
 
+import * as v from 'valibot';
+import { declareMessage, NO_BODY, UNCHECKED } from '../actors/messages/message.ts';
 import type { LevelRange } from '../consensus/versions.ts';
 import type { WitnessRecord } from '../data-directory/data-dir.ts';
 import { SkeinError } from '../lib/errors.ts';
-import { isRecord } from '../lib/is-record.ts';
-
-/** To a witness, with a `PeerList`: when it connects, and at every change. */
-export const PEERS_METHOD = 'witness.peers';
-/** From a witness, with an `Announcement`: once for each of its starts. */
-export const ANNOUNCE_METHOD = 'witness.announce';
-/**
- * From a witness, with `{ isExhausted }`: in every period in which it has no free file descriptor,
- * and once when it has one again.
- */
-export const DESCRIPTORS_METHOD = 'witness.descriptors';
-export const DESCRIPTORS_PERIOD_MS = 10_000;
-/** From a witness that asks for its own removal. */
-export const WITNESS_LEAVE_METHOD = 'witness.leave';
-/** The RPC method that informs a node or a witness of its removal, while it is still connected. */
-export const REMOVED_METHOD = 'node.removed';
+import { count, listOf, malformedText } from '../lib/schema.ts';
 
 export type Announcement = Pick<WitnessRecord, 'addresses' | 'start' | 'incarnation'>;
 
@@ -38,45 +25,92 @@ export type WitnessRequest = Pick<WitnessRecord, 'node' | 'addresses'> & {
 
 export type WitnessGrant = PeerList & { readonly role: 'witness'; readonly clusterId: string };
 
+export const DESCRIPTORS_PERIOD_MS = 10_000;
+
 const TEXT_LENGTH_MAX = 512;
 const ADDRESSES_MAX = 64;
+const WITNESS_REQUEST_MS = 30_000;
 
-/** Throws not-admitted when `value` is malformed. */
+const TEXT = v.pipe(v.string(), v.nonEmpty(), v.maxLength(TEXT_LENGTH_MAX));
+const ANNOUNCEMENT = v.object({
+  addresses: listOf(TEXT, ADDRESSES_MAX),
+  start: v.exactOptional(count),
+  incarnation: v.exactOptional(TEXT),
+});
+const PEER_LIST = v.object({
+  peers: v.array(
+    v.object({ peer: TEXT, ...ANNOUNCEMENT.entries, witness: v.exactOptional(v.literal(true)) }),
+  ),
+  revision: count,
+});
+const GRANT = v.object({ clusterId: TEXT, ...PEER_LIST.entries });
+
+/** Tells a witness the members: when the witness connects, and at every change. */
+export const WITNESS_PEERS = declareMessage({
+  method: 'witness.peers',
+  senders: ['replica'],
+  body: PEER_LIST,
+  answer: UNCHECKED,
+  deadlineMs: 10_000,
+  bytesMax: 4 * 1024 * 1024,
+});
+
+/** A witness sends this once for each of its starts. */
+export const WITNESS_START = declareMessage({
+  method: 'witness.announce',
+  senders: ['witness'],
+  body: v.required(ANNOUNCEMENT),
+  answer: UNCHECKED,
+  deadlineMs: WITNESS_REQUEST_MS,
+  concurrentMax: 16,
+});
+
+/**
+ * A witness sends this in every period in which it has no free file descriptor, and once when it
+ * has a free descriptor again.
+ */
+export const WITNESS_DESCRIPTORS = declareMessage({
+  method: 'witness.descriptors',
+  senders: ['witness'],
+  body: v.object({ isExhausted: v.boolean() }),
+  answer: UNCHECKED,
+  deadlineMs: DESCRIPTORS_PERIOD_MS,
+});
+
+/** A witness asks for its own removal. */
+export const WITNESS_LEAVE = declareMessage({
+  method: 'witness.leave',
+  senders: ['witness'],
+  body: NO_BODY,
+  answer: UNCHECKED,
+  deadlineMs: WITNESS_REQUEST_MS,
+  concurrentMax: 16,
+});
+
+/** Informs a node or a witness of its removal, while it is still connected. */
+export const REMOVED = declareMessage({
+  method: 'node.removed',
+  senders: ['replica'],
+  body: v.object({ clusterId: v.string() }),
+  answer: UNCHECKED,
+  // A busy machine may need a moment. A dead machine causes no delay, because its connections have
+  // failed.
+  deadlineMs: 5000,
+});
+
+/** Reads the announcement in a join's request or grant. Throws not-admitted if it is malformed. */
 export function parseAnnouncement(value: unknown): Announcement {
-  const { addresses, start, incarnation } = fieldsOf(value);
-  const isList = Array.isArray(addresses) && addresses.length <= ADDRESSES_MAX;
-  if (!isList || !addresses.every(isText)) throw lacks('addresses');
-  if (start === undefined) return { addresses };
-  if (!Number.isSafeInteger(start) || !isText(incarnation)) throw lacks('start');
-  return { addresses, start: Number(start), incarnation };
-}
-
-/** Throws not-admitted when `value` is malformed. */
-export function parsePeerList(value: unknown): PeerList {
-  const { peers, revision } = fieldsOf(value);
-  if (!Array.isArray(peers)) throw lacks('peers');
-  if (!Number.isSafeInteger(revision)) throw lacks('revision');
-  return { peers: peers.map(parsePeer), revision: Number(revision) };
+  return parseForJoin(ANNOUNCEMENT, value);
 }
 
 /** Throws not-admitted when `value` is malformed. */
 export function parseWitnessGrant(value: unknown): WitnessGrant {
-  const { clusterId } = fieldsOf(value);
-  if (!isText(clusterId)) throw lacks('clusterId');
-  return { role: 'witness', clusterId, ...parsePeerList(value) };
+  return { role: 'witness', ...parseForJoin(GRANT, value) };
 }
 
-function parsePeer(value: unknown): ListedPeer {
-  const { peer, witness } = fieldsOf(value);
-  if (!isText(peer)) throw lacks('peer');
-  return { peer, ...parseAnnouncement(value), ...(witness === true && { witness }) };
+function parseForJoin<S extends v.GenericSchema>(schema: S, value: unknown): v.InferOutput<S> {
+  const result = v.safeParse(schema, value, { abortEarly: true });
+  if (result.success) return result.output;
+  const text = malformedText('the exchange with a witness', result.issues[0]);
+  throw new SkeinError('not-admitted', text);
 }
-
-const fieldsOf = (value: unknown): Readonly<Record<string, unknown>> =>
-  isRecord(value) ? value : {};
-
-const isText = (value: unknown): value is string =>
-  typeof value === 'string' && value !== '' && value.length <= TEXT_LENGTH_MAX;
-
-const lacks = (field: string): SkeinError =>
-  new SkeinError('not-admitted', `the exchange with a witness lacks a valid "${field}"`);

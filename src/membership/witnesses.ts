@@ -1,6 +1,8 @@
 /** A replica's side of its witnesses: their records, and the list of members that they are told. */
 
 import { isDeepStrictEqual } from 'node:util';
+import type { Inbox } from '../actors/messages/inbox.ts';
+import { askPeer } from '../actors/messages/message.ts';
 import type { WitnessRecord } from '../data-directory/data-dir.ts';
 import type { Clock, Timer } from '../lib/clock.ts';
 import { messageOf } from '../lib/errors.ts';
@@ -17,17 +19,17 @@ import {
   tooManyConflicts,
 } from './members.ts';
 import {
-  ANNOUNCE_METHOD,
   type ListedPeer,
-  PEERS_METHOD,
   type PeerList,
-  parseAnnouncement,
-  WITNESS_LEAVE_METHOD,
+  WITNESS_LEAVE,
+  WITNESS_PEERS,
+  WITNESS_START,
 } from './witness-protocol.ts';
 import { witnessAddresses, witnessKey, witnessOfPeer } from './witness-records.ts';
 
 export type WitnessesComponents = {
-  readonly mesh: Pick<Mesh, 'serve' | 'request' | 'peers' | 'onPeer'>;
+  readonly mesh: Pick<Mesh, 'request' | 'peers' | 'onPeer'>;
+  readonly inbox: Inbox;
   readonly store: Store;
   readonly clock: Clock;
   readonly log: Logger;
@@ -35,23 +37,21 @@ export type WitnessesComponents = {
   readonly remove: (witness: WitnessRecord) => Promise<unknown>;
 };
 
-const TELL_DEADLINE_MS = 10_000;
 const TELL_AGAIN_MS = 1000;
 
 /** Serves the witnesses, and keeps them informed until the returned function is called. */
 export function serveWitnesses(components: WitnessesComponents): () => void {
-  const { mesh, store, remove } = components;
-  mesh.serve(ANNOUNCE_METHOD, async (body, from) => {
-    const announced = parseAnnouncement(body);
+  const { inbox, store, remove } = components;
+  inbox.serve(WITNESS_START, async (announced, from) => {
     await store.readBarrier();
     // Keep the record unless the announced start is newer: the announcement of an earlier start may
     // arrive late.
     await changeWitness(store, from, (record) =>
-      (announced.start ?? 0) > (record.start ?? 0) ? { ...record, ...announced } : record,
+      announced.start > (record.start ?? 0) ? { ...record, ...announced } : record,
     );
     return {};
   });
-  mesh.serve(WITNESS_LEAVE_METHOD, async (_body, from) => {
+  inbox.serve(WITNESS_LEAVE, async (_body, from) => {
     await store.readBarrier();
     const witness = witnessOfPeer(store, from);
     if (witness !== undefined) await remove(witness);
@@ -103,13 +103,14 @@ function keepInformed({ mesh, store, clock, log }: WitnessesComponents): () => v
   const stopping = new AbortController();
   let again: Timer | undefined;
   function tell(peer: string): void {
-    const options = { deadlineMs: TELL_DEADLINE_MS, signal: stopping.signal };
-    const list = peerListOf(readMemberList(store));
-    mesh.request(peer, PEERS_METHOD, list, options).catch((error: unknown) => {
-      if (stopping.signal.aborted) return;
-      log.debug({ peer, error: messageOf(error) }, 'a witness was not told the members');
-      again ??= clock.after(TELL_AGAIN_MS, tellAll);
-    });
+    const body = peerListOf(readMemberList(store));
+    askPeer(mesh, WITNESS_PEERS, { peer, body, signal: stopping.signal }).catch(
+      (error: unknown) => {
+        if (stopping.signal.aborted) return;
+        log.debug({ peer, error: messageOf(error) }, 'a witness was not told the members');
+        again ??= clock.after(TELL_AGAIN_MS, tellAll);
+      },
+    );
   }
   function tellAll(): void {
     again?.cancel();

@@ -14,12 +14,14 @@ import { serveRequests } from './rpc-server.ts';
 import type {
   MeshStream,
   PeerId,
+  PeerRole,
   RequestHandler,
   RequestOptions,
+  RequestRules,
   StreamHandler,
   StreamOptions,
 } from './types.ts';
-import { witnessRefusal } from './witness-access.ts';
+import { isOpenToWitnesses } from './witness-access.ts';
 
 type Components = {
   readonly self: PeerId;
@@ -40,13 +42,15 @@ type Components = {
 };
 
 /** The roles that may use only some methods and protocols. */
-type LimitedRole = 'worker' | 'witness';
+type LimitedRole = Exclude<PeerRole, 'replica'>;
+
+type Served = RequestRules & { readonly handler: RequestHandler };
 
 export class Handlers {
   readonly #components: Components;
   readonly #limits: MeshLimits;
   readonly #log: Logger;
-  readonly #requestHandlers = new Map<string, RequestHandler>();
+  readonly #requestHandlers = new Map<string, Served>();
   readonly #protocols = new Set<string>();
 
   constructor(components: Components) {
@@ -71,14 +75,14 @@ export class Handlers {
   }
 
   /** See `Mesh.serve`. */
-  serve(method: string, handler: RequestHandler): void {
+  serve(method: string, handler: RequestHandler, rules: RequestRules = {}): void {
     if (this.#requestHandlers.has(method)) throw new Error(`${method} has a handler already`);
-    this.#requestHandlers.set(method, handler);
+    this.#requestHandlers.set(method, { ...rules, handler });
   }
 
   /** Requests to ourselves are encoded as well, so that no caller relies on shared objects. */
   requestSelf(method: string, body: unknown, options: RequestOptions): Promise<unknown> {
-    const handler = this.#requestHandlers.get(method);
+    const handler = this.#requestHandlers.get(method)?.handler;
     if (handler === undefined) {
       return Promise.reject(new SkeinError('remote-failed', `the peer does not serve ${method}`));
     }
@@ -115,7 +119,7 @@ export class Handlers {
         return stream.abort(new SkeinError('not-admitted', 'members only'));
       }
       const role = this.#limitedRole(link.peer);
-      const refusal = isOwn ? undefined : refusalOf(role, protocol);
+      const refusal = isOwn ? undefined : protocolRefusal(role, protocol);
       if (refusal !== undefined) stream.abort(refusal);
       else if (role && inboundStreams(connection) > this.#limits.workerStreamsMax) {
         stream.abort(new SkeinError('overloaded', `this ${role} has too many streams`));
@@ -138,14 +142,16 @@ export class Handlers {
     const role = this.#limitedRole(link.peer);
     const isReplicaMember = !role && !this.#components.running().table.onDemandRole(link.peer);
     const frameBytesMax = role ? limits.workerFrameBytesMax : limits.rpcFrameBytesMax;
-    const get = (method: string): RequestHandler | undefined => {
-      const refusal = refusalOf(role, method);
+    const get = (method: string, frameBytes: number): RequestHandler | undefined => {
+      const served = this.#requestHandlers.get(method);
+      if (served === undefined) return undefined;
+      const refusal = requestRefusal(served, { method, frameBytes, role: role ?? 'replica' });
       if (refusal !== undefined) return () => Promise.reject(refusal);
-      const handler = this.#requestHandlers.get(method);
-      return handler && countedOn(link, handler, role ? limits.workerRequestsMax : Infinity);
+      if (isReplicaMember) return served.handler;
+      return countedOn(link, served.handler, role ? limits.workerRequestsMax : Infinity);
     };
     void serveRequests(link.frame(stream, frameBytesMax), {
-      handlers: isReplicaMember ? this.#requestHandlers : { get },
+      handlers: { get },
       clock: this.#components.clock,
       log: this.#log,
       servedMax: limits.requestsServedMax,
@@ -175,11 +181,27 @@ export function stopped(): SkeinError {
   return new SkeinError('aborted', 'the mesh has stopped');
 }
 
-function refusalOf(role: LimitedRole | undefined, name: string): SkeinError | undefined {
-  if (role === 'witness') return witnessRefusal(name, 'from-witness');
-  if (role === undefined || isOpenToWorkers(name)) return undefined;
-  return new SkeinError('not-admitted', `${name} is not open to workers`);
+function protocolRefusal(role: LimitedRole | undefined, protocol: string): SkeinError | undefined {
+  if (role === undefined) return undefined;
+  const isOpen = role === 'witness' ? isOpenToWitnesses(protocol) : isOpenToWorkers(protocol);
+  return isOpen ? undefined : closedTo(role, protocol);
 }
+
+function requestRefusal(
+  { senders = ['replica'], bytesMax = Infinity }: RequestRules,
+  { method, frameBytes, role }: { method: string; frameBytes: number; role: PeerRole },
+): SkeinError | undefined {
+  if (!senders.includes(role)) return closedTo(role, method);
+  if (frameBytes <= bytesMax) return undefined;
+  const text = `a request ${method} of ${frameBytes} bytes exceeds its limit of ${bytesMax}`;
+  return new SkeinError('frame-too-large', text);
+}
+
+const closedTo = (role: PeerRole, name: string): SkeinError =>
+  new SkeinError(
+    'not-admitted',
+    `${name} is not open to ${role === 'witness' ? 'witnesses' : `${role}s`}`,
+  );
 
 const inboundStreams = ({ streams }: Connection): number =>
   streams.filter(({ direction }) => direction === 'inbound').length;

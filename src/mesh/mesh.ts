@@ -40,6 +40,7 @@ import type {
   PeerInfo,
   RequestHandler,
   RequestOptions,
+  RequestRules,
   StreamHandler,
   StreamOptions,
 } from './types.ts';
@@ -195,8 +196,10 @@ class Libp2pMesh implements MeshNode {
       isWitness: this.#isWitness,
       answerHello: (...hello) => this.#started?.nonMembers.answerHello(...hello) ?? false,
     });
-    this.serve(ADDRESSES_METHOD, (body, from) => this.#peerAddresses.serve(body, from));
-    this.serve(ECHO_METHOD, async (body) => body);
+    this.serve(ADDRESSES_METHOD, (body, from) => this.#peerAddresses.serve(body, from), {
+      senders: ['replica', 'witness'],
+    });
+    this.serve(ECHO_METHOD, async (body) => body, { senders: ['replica', 'worker', 'witness'] });
   }
 
   async start({
@@ -303,7 +306,7 @@ class Libp2pMesh implements MeshNode {
     const { frameBytesMax = this.#limits.frameBytesMax } = options;
     const { clock } = this.#components;
     const what = `opening ${protocol} to ${peer}`;
-    const refusal = this.#isWitness(peer) && witnessRefusal(protocol, 'to-witness');
+    const refusal = this.#isWitness(peer) && witnessRefusal(protocol);
     if (refusal) throw refusal;
     return withDeadline(
       async (signal) => {
@@ -317,13 +320,13 @@ class Libp2pMesh implements MeshNode {
     );
   }
 
-  serve(method: string, handler: RequestHandler): void {
-    this.#handlers.serve(method, handler);
+  serve(method: string, handler: RequestHandler, rules?: RequestRules): void {
+    this.#handlers.serve(method, handler, rules);
   }
 
   request(peer: PeerId, method: string, body: unknown, options: RequestOptions): Promise<unknown> {
     if (peer === this.self) return this.#handlers.requestSelf(method, body, options);
-    const refusal = this.#isWitness(peer) && witnessRefusal(method, 'to-witness');
+    const refusal = this.#isWitness(peer) && witnessRefusal(method);
     if (refusal) return Promise.reject(refusal);
     const table = this.#started?.table;
     if (table === undefined) return Promise.reject(stopped());

@@ -6,7 +6,7 @@
 import type { PeerId } from './types.ts';
 
 export type OnDemandPeer = {
-  /** A worker may use only the methods and protocols for which `isOpenToWorkers` holds. */
+  /** A worker may use only the methods whose rules name it, and protocols that `isOpenToWorkers`. */
   readonly role: 'replica' | 'worker';
   /** Addresses to try; any of them may be wrong. */
   readonly addresses: readonly string[];
@@ -24,15 +24,10 @@ export interface OnDemandMesh {
   onSilence(listener: (peer: PeerId, silentMs: number) => void): () => void;
 }
 
-const MESH_NAMES = ['mesh.echo', 'mesh.relay-offer', '/libp2p/circuit/relay/0.2.0/hop'];
-
 /**
- * True for the methods `worker.*`, the protocols `/skein/worker/*`, the echo, and requests for a
- * relay. Whatever else a node serves is closed to workers, so that a new method cannot be open by
- * oversight.
+ * True for the protocols `/skein/worker/*`, and for requests for a relayed circuit. Whatever else a
+ * node handles is closed to workers, so that a new protocol cannot be open by oversight.
  */
-export function isOpenToWorkers(name: string): boolean {
-  return (
-    MESH_NAMES.includes(name) || name.startsWith('worker.') || name.startsWith('/skein/worker/')
-  );
+export function isOpenToWorkers(protocol: string): boolean {
+  return protocol.startsWith('/skein/worker/') || protocol === '/libp2p/circuit/relay/0.2.0/hop';
 }

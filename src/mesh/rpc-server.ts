@@ -11,7 +11,8 @@ import { decodeRpcFrame, encodeRpcFrame, type RpcFrame } from './rpc-wire.ts';
 import type { MeshStream, RequestHandler } from './types.ts';
 
 export type RpcServerOptions = {
-  readonly handlers: Pick<ReadonlyMap<string, RequestHandler>, 'get'>;
+  /** `frameBytes` is the size of the request. */
+  readonly handlers: { get(method: string, frameBytes: number): RequestHandler | undefined };
   readonly clock: Clock;
   readonly log: Logger;
   /** Concurrent requests on this stream; more are answered with overloaded. */
@@ -23,7 +24,7 @@ export async function serveRequests(stream: MeshStream, options: RpcServerOption
   const session = new RpcSession(stream, options);
   try {
     for await (const bytes of stream.frames) {
-      session.take(decodeRpcFrame(bytes));
+      session.take(bytes);
       if (session.backlog !== undefined) await session.backlog;
     }
     await stream.closeWrite();
@@ -46,13 +47,14 @@ class RpcSession {
     this.#options = options;
   }
 
-  take(frame: RpcFrame): void {
+  take(bytes: Uint8Array): void {
+    const frame = decodeRpcFrame(bytes);
     if (frame.kind === 'cancel') {
       this.#running
         .get(frame.id)
         ?.abort(new SkeinError('aborted', 'the caller withdrew the request'));
     } else if (frame.kind === 'request') {
-      void this.#run(frame);
+      void this.#run(frame, bytes.length);
     } else {
       throw new SkeinError('data-damaged', `an ${frame.kind} arrived at the answering side`);
     }
@@ -65,9 +67,9 @@ class RpcSession {
     this.#running.clear();
   }
 
-  async #run(request: Extract<RpcFrame, { kind: 'request' }>): Promise<void> {
+  async #run(request: Extract<RpcFrame, { kind: 'request' }>, frameBytes: number): Promise<void> {
     const { id, method, deadlineMs } = request;
-    const handler = this.#options.handlers.get(method);
+    const handler = this.#options.handlers.get(method, frameBytes);
     if (handler === undefined) {
       this.#fail(id, new SkeinError('remote-failed', `the peer does not serve ${method}`));
       return;

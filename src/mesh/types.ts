@@ -3,7 +3,7 @@
  * with deadlines, and gossip that may be lost or duplicated.
  */
 import type { NodeId } from '../../raft/types.ts';
-import type { Channels } from '../contracts/channels.ts';
+import type { Channels, RequestHandler } from '../contracts/channels.ts';
 
 export type {
   MeshStream,
@@ -16,6 +16,16 @@ export type {
 
 /** A libp2p peer id as text; the same string is the node's id in Raft. */
 export type PeerId = NodeId;
+
+export type PeerRole = 'replica' | 'worker' | 'witness';
+
+/** Which requests of other nodes the mesh passes to a method's handler. */
+export type RequestRules = {
+  /** Other peers get not-admitted. Default: only replicas, so that no method is open by oversight. */
+  readonly senders?: readonly PeerRole[];
+  /** A larger request gets frame-too-large. Default: only the limit of all frames applies. */
+  readonly bytesMax?: number;
+};
 
 export type PeerEvent = {
   readonly kind: 'connected' | 'disconnected';
@@ -40,6 +50,8 @@ export type PeerInfo = {
 
 export interface Mesh extends Channels {
   readonly self: PeerId;
+  /** For the mesh itself and the actor runtime. Other code declares a message: see src/actors. */
+  serve(method: string, handler: RequestHandler, rules?: RequestRules): void;
   /** Multiaddrs at which others can dial us. */
   addresses(): readonly string[];
   publish(topic: string, data: Uint8Array): void;

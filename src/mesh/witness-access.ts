@@ -1,37 +1,39 @@
 /**
- * The methods and protocols allowed between a witness and the other members. Both directions have
- * an allowlist, so that a newly added method cannot by oversight be called by a witness, or send
- * the cluster's data to a witness.
+ * The protocols that are allowed between a witness and the other members, and the methods that may
+ * be sent to a witness. These are allowlists, so that nothing new can by oversight send the
+ * cluster's data to a witness. The rules of each method say whether a witness may send it.
  */
 
 import { SkeinError } from '../lib/errors.ts';
 
-/** Who opens the stream or sends the request. */
-export type WitnessDirection = 'from-witness' | 'to-witness';
-
 /** The join of a witness on a stream that a member opens; see join.ts. */
 export const INVITATION_PROTOCOL = '/skein/join-invitation/1';
 
-const OPEN_PREFIXES = [
+const PROTOCOL_PREFIXES = [
   '/skein/raft/',
   '/skein/raft-snapshot/',
   '/skein/witness/',
   '/libp2p/circuit/relay/',
-  'witness.',
-  'mesh.',
 ];
-const OPEN_BOTH_WAYS = ['consensus.levels', 'node.clock'];
-/**
- * Only replicas may call these methods. With `consensus.control` a witness could change the set of
- * voters.
- */
-const OPEN_TO_WITNESS = ['consensus.control', 'consensus.status', 'node.removed'];
+const METHOD_PREFIXES = ['witness.', 'mesh.'];
+const METHODS = [
+  'consensus.control',
+  'consensus.levels',
+  'consensus.status',
+  'node.clock',
+  'node.removed',
+];
 
-/** Returns the error for a method or protocol that is closed in `direction`; undefined if it is open. */
-export function witnessRefusal(name: string, direction: WitnessDirection): SkeinError | undefined {
+/** True for a protocol that may be opened to a witness, and by a witness. */
+export function isOpenToWitnesses(protocol: string): boolean {
+  return PROTOCOL_PREFIXES.some((prefix) => protocol.startsWith(prefix));
+}
+
+/** Returns the error for a method or protocol that must not be sent to a witness, or undefined. */
+export function witnessRefusal(name: string): SkeinError | undefined {
   const isOpen =
-    OPEN_PREFIXES.some((prefix) => name.startsWith(prefix)) ||
-    OPEN_BOTH_WAYS.includes(name) ||
-    (direction === 'to-witness' && OPEN_TO_WITNESS.includes(name));
+    isOpenToWitnesses(name) ||
+    METHOD_PREFIXES.some((prefix) => name.startsWith(prefix)) ||
+    METHODS.includes(name);
   return isOpen ? undefined : new SkeinError('not-admitted', `${name} is not open to witnesses`);
 }

@@ -22,22 +22,29 @@ export function withAgreedClock<T extends { readonly shared: Shared }>(
 
 /** From this call on, the node tells other machines its time. */
 export function serveClocks(
-  { core: { mesh }, shared: { log }, stops }: NodeContext<CommonCore>,
+  { core: { mesh, inbox }, shared: { log }, stops }: NodeContext<CommonCore>,
   clock: AgreedClock,
 ): NodeClocks {
-  const comparison = new ClockComparison({ clock, mesh, log, isSynchronized: isClockSynchronized });
+  const comparison = new ClockComparison({
+    clock,
+    mesh,
+    inbox,
+    log,
+    isSynchronized: isClockSynchronized,
+  });
   stops.add('comparison of clocks', async () => comparison.stop());
   return { clock, comparison };
 }
 
 /** Needs the replayed log, which lists the workers, and the gateway, which admits them. */
 export function compareReplicaClocks(
-  { core: { mesh, store }, shared: { evidence } }: NodeContext,
+  { core: { mesh, inbox, store }, shared: { evidence } }: NodeContext,
   { clock, comparison }: NodeClocks,
   gateway: Gateway,
 ): void {
   compareAsReplica(comparison, {
     mesh,
+    inbox,
     store,
     clock,
     isReady: (node) => conditionsOf(store, node).ready === 'True',

@@ -3,6 +3,9 @@
  * cluster, joins one with a token, or restarts as a member.
  */
 
+import { createInbox, type Inbox } from '../actors/messages/inbox.ts';
+import { createActorSystem } from '../actors/system.ts';
+import type { ActorSystem } from '../actors/types.ts';
 import type { StartedConsensus } from '../consensus/relay/relayed-consensus.ts';
 import type { Evidence } from '../contracts/node-health.ts';
 import { type ClusterFile, type DataPaths, logDirectory } from '../data-directory/data-dir.ts';
@@ -69,6 +72,9 @@ export type ClusterCore = OwnAddresses & {
   readonly cluster: ClusterFile;
   readonly site: SiteOverlaps;
   readonly mesh: JoinableMesh;
+  /** The services that spawn agents and controllers in it also shut it down. */
+  readonly actors: ActorSystem;
+  readonly inbox: Inbox;
   readonly consensus: StartedConsensus;
   /** Returns how long the beat of the consensus thread is overdue. */
   readonly consensusOverdueMs: () => number;
@@ -93,7 +99,7 @@ export async function openCluster(
     readonly holdsLevel?: (state: StoreReader) => boolean;
   },
 ): Promise<ClusterCore> {
-  const { clock, log, metrics, thread, onFatal } = components;
+  const { clock, random, log, metrics, thread, onFatal } = components;
   const { config, paths } = options;
   void thread.failed.then(onFatal);
   metrics.include(() => thread.metrics());
@@ -108,6 +114,8 @@ export async function openCluster(
   });
   await returning?.complete((token) => joinCluster(mesh, token, undefined, components, options));
   const cluster = await resolveMembership(mesh, components, options);
+  const actors = createActorSystem({ clock, random, logger: log, metrics, remote: mesh });
+  const inbox = createInbox(mesh, actors);
   const directory = logDirectory(paths, cluster);
   const privateKey = await readExchangeKey(paths.identity);
   const keyring = new Keyring(cluster, { peer: mesh.self, privateKey });
@@ -149,7 +157,7 @@ export async function openCluster(
   );
   followPhase(state, keyring);
   const unfollowKeys = followWitnessKeys(state, keyring, (keys) => thread.tellWitnessKeys(keys));
-  const gated = await openStore(components, config, { mesh, consensus, state, directory });
+  const gated = await openStore(components, config, { mesh, inbox, consensus, state, directory });
   const refusedPeers = new RefusedPeers({ store: gated.store, mesh, consensus, clock, log });
   void consensus.replayed.then(() => thread.followSightings((seen) => refusedPeers.observe(seen)));
   const site = new SiteOverlaps(components, await guardedRanges(cluster, config.cniConfDir));
@@ -169,6 +177,8 @@ export async function openCluster(
       refusedPeers.stop();
       endPacketSizes();
     },
+    actors,
+    inbox,
     state,
     supersession,
     refusedPeers,
@@ -176,13 +186,15 @@ export async function openCluster(
   };
 }
 
-type Replica = Pick<ClusterCore, 'mesh' | 'consensus' | 'state'> & { readonly directory: string };
+type Replica = Pick<ClusterCore, 'mesh' | 'inbox' | 'consensus' | 'state'> & {
+  readonly directory: string;
+};
 
 /** Creates the store with the gates that refuse growth: its quota, and free disk space. */
 async function openStore(
   { clock, random, log, metrics, evidence, thread }: ClusterCoreComponents,
   config: BootstrapOptions['config'],
-  { mesh, consensus, state, directory }: Replica,
+  { mesh, inbox, consensus, state, directory }: Replica,
 ): Promise<Pick<ClusterCore, 'store' | 'quota' | 'freeSpace' | 'votersFreeSpace'>> {
   const own = { node: config.nodeName, memoryBytes: usableMemoryMib() * 1024 ** 2 };
   const quota = new SpaceQuota(state, {
@@ -208,7 +220,7 @@ async function openStore(
   }
   evidence.onChange(tellUnfitness);
   tellUnfitness();
-  const votersFreeSpace = new VotersFreeSpace({ mesh, consensus, store: state, freeSpace });
+  const votersFreeSpace = new VotersFreeSpace({ mesh, inbox, consensus, store: state, freeSpace });
   const gates = [quota, freeSpace, votersFreeSpace];
   const store = createReplicatedStore({ state, consensus, clock, random, gates });
   registerStoreMetrics(metrics, { store, quota, freeSpace });

@@ -12,6 +12,7 @@ import type { ConsensusOptions } from '../consensus/consensus-options.ts';
 import { createFileStorage, walDirectory } from '../consensus/file-storage.ts';
 import { LinkReports } from '../consensus/link-reports.ts';
 import type { MemberFacts } from '../consensus/membership.ts';
+import { createOwnInbox } from '../consensus/own-inbox.ts';
 import { relayConsensus } from '../consensus/relay/consensus-relay.ts';
 import { MachineRelay } from '../consensus/relay/machine-relay.ts';
 import type { ConsensusMember } from '../consensus/types.ts';
@@ -108,7 +109,8 @@ calls.serve('start.mesh', async ([settings]): Promise<MeshSelf> => {
     },
   );
   mesh = started;
-  linkReports = new LinkReports({ mesh: started, clock });
+  const inbox = createOwnInbox({ mesh: started, clock, random, logger });
+  linkReports = new LinkReports({ mesh: started, inbox, clock });
   relayMesh(started, calls);
   return { self: started.self, incarnation: started.incarnation, addresses: started.addresses() };
 });

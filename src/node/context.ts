@@ -59,7 +59,10 @@ export type NodeContext<Core = ClusterCore> = OpenRuntime & {
 };
 
 /** The part of the core that a worker has too. Its store is a partial copy. */
-export type CommonCore = Pick<ClusterCore, 'mesh' | 'site' | 'nodeAddresses'> & {
+export type CommonCore = Pick<
+  ClusterCore,
+  'mesh' | 'actors' | 'inbox' | 'site' | 'nodeAddresses'
+> & {
   readonly cluster: ClusterSettings;
   readonly store: StoreReader & Pick<Store, 'readBarrier'>;
 };

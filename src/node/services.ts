@@ -8,7 +8,6 @@ import type { OwnApi } from '../../agents/node/common/members.ts';
 import { RuleHealth } from '../../agents/node/common/nftables/rule-health.ts';
 import { createNodeAgents } from '../../agents/node/index.ts';
 import type { PodsAgent } from '../../agents/node/pods/pods-agent.ts';
-import { createActorSystem } from '../actors/system.ts';
 import type { ActorSystem } from '../actors/types.ts';
 import type { Listener } from '../api/http/listener.ts';
 import type { DiagnosticRoutes, ServePath } from '../api/server/diagnostic-routes.ts';
@@ -89,7 +88,7 @@ export async function startServices(
   clocks: NodeClocks,
 ): Promise<Services> {
   const { core, config, shared, stops, signal, begin } = context;
-  const { mesh, store, consensus, keyring, votersFreeSpace } = core;
+  const { mesh, inbox, actors, store, consensus, keyring } = core;
   const { clock, random, log, metrics } = shared;
   await begin('api');
   const outboundRoutes = wireOutbound(context, async () =>
@@ -101,6 +100,7 @@ export async function startServices(
       encryption: core.state.encryption,
       keyring,
       mesh,
+      inbox,
       consensus,
       clock,
       random,
@@ -113,13 +113,12 @@ export async function startServices(
   const journal = startNodeJournal(context);
   const local = await openLocalApi(context, journal, features);
   const { client, usage } = local;
-  const actors = createActorSystem({ clock, random, logger: log, metrics, remote: mesh });
   stops.add('actors', () => actors.shutdown());
   const images = startClusterImages(context);
   const gateway = openGateway(context, local);
   compareReplicaClocks(context, clocks, gateway);
   const { comparison } = clocks;
-  serveWorkerImages({ mesh, clock, gateway, images });
+  serveWorkerImages({ mesh, inbox, clock, gateway, images });
   const split = watchSplit(context);
   const ownApi = watchOwnApi(context);
   const { created, health, ...forFeatures } = await createAgents(context, {
@@ -184,7 +183,7 @@ export async function startServices(
     leaseReaders: leases.readers,
     volumeContext: volumeContext(core),
     streamsFor,
-    internals: serveNodeInternals({ mesh, store, metrics, details: pods.details }, config),
+    internals: serveNodeInternals({ ...core, metrics, details: pods.details }, config),
     health: health.checks,
     diagnostics: withPaths(diagnostics.apiRoutes, featureParts, { store, routes: control.promise }),
     stateResources: features.stateResources,
@@ -216,7 +215,7 @@ export async function startServices(
   };
   const isWithheld = () => split.state().kind === 'cut-off';
   const liveness = new Liveness(
-    { mesh, store, consensus, votersFreeSpace, clock, actors, readiness, evidence, isWithheld },
+    { ...core, clock, readiness, evidence, isWithheld },
     config.nodeName,
   );
   stops.add('liveness', async () => liveness.stop());
@@ -272,9 +271,16 @@ function withPaths(
 }
 
 function watchSplit({ core, shared: { clock, log }, stops }: NodeContext): SplitWatch {
-  const { mesh, consensus, keyring } = core;
+  const { mesh, inbox, consensus, keyring } = core;
   const leads = () => consensus.status().role === 'leader' && hasQuorum(consensus.status(), mesh);
-  const split = new SplitWatch({ mesh, leads, cipher: keyring.localCipher('split'), clock, log });
+  const split = new SplitWatch({
+    mesh,
+    inbox,
+    leads,
+    cipher: keyring.localCipher('split'),
+    clock,
+    log,
+  });
   stops.add('split watch', async () => split.stop());
   return split;
 }
@@ -362,7 +368,7 @@ export function serveJoining(
   const { clusterId } = cluster;
   const remove = (node: string) =>
     removeNode({ store, consensus, mesh, client, clusterId, log }, node);
-  serveLeaving(mesh, store, remove);
+  serveLeaving(core.inbox, store, remove);
   const isAlive = (peer: string) => answers(mesh, peer);
   const hasPods = async (node: string) =>
     (await client.list('Pod', { fieldSelector: `spec.nodeName=${node}` })).items.length > 0;

@@ -5,20 +5,13 @@ import { createLocalClient } from '../client/local-client.ts';
 import { WORKER_SERVING_LEVEL } from '../consensus/versions.ts';
 import type { Diagnostics } from '../diagnostics/index.ts';
 import { SkeinError } from '../lib/errors.ts';
-import { isRecord } from '../lib/is-record.ts';
 import { VERSION } from '../lib/version.ts';
 import { grantReplica } from '../membership/joining/accept-join.ts';
 import { memberOfPeer } from '../membership/members.ts';
 import { duplexOf } from '../mesh/stream-duplex.ts';
 import { allKinds } from '../resources/registry.ts';
 import { ClusterLiveness } from '../workers/leader/cluster-liveness.ts';
-import {
-  GRANT_METHOD,
-  KUBELET_PROTOCOL,
-  LEAVE_METHOD,
-  STATUS_METHOD,
-  type WorkerStatus,
-} from '../workers/protocol.ts';
+import { GRANT_KEYS, KUBELET_PROTOCOL, WORKER_LEAVE, WORKER_STATUS } from '../workers/protocol.ts';
 import { Gateway } from '../workers/replica/gateway.ts';
 import type { NodeContext } from './context.ts';
 import { failingWorkers, reportStatus, withWorkers } from './control/status-report.ts';
@@ -43,11 +36,12 @@ export function openGateway(
   { core, config, shared, stops }: NodeContext,
   local: LocalApi,
 ): Gateway {
-  const { mesh, store, consensus, consensusOverdueMs, keyring } = core;
+  const { mesh, inbox, store, consensus, consensusOverdueMs, keyring } = core;
   const { clock, random, log } = shared;
   const calls = { verbs: local.ownVerbs, authorizer: local.memberAuthorizer, confinesNodes: true };
   const gateway = new Gateway({
     mesh,
+    inbox,
     store,
     clock,
     log,
@@ -97,10 +91,10 @@ export function serveWorkerRequests(
   { gateway, api, diagnostics }: WorkerServers,
   remove: (node: string) => Promise<unknown>,
 ): void {
-  const { mesh, store } = core;
-  mesh.serve(STATUS_METHOD, async (question, from): Promise<WorkerStatus> => {
+  const { mesh, inbox, store } = core;
+  inbox.serve(WORKER_STATUS, async (question, from) => {
     const caller = gateway.workerOf(from);
-    const isCheck = isRecord(question) && question['check'] === true;
+    const isCheck = question?.check === true;
     const checked = isCheck && (await diagnostics.checkForWorker());
     const others = isCheck ? failingWorkers(store).filter(({ peer }) => peer !== from) : [];
     const own = reportStatus(core, config, { version: VERSION, health: [] });
@@ -113,8 +107,8 @@ export function serveWorkerRequests(
   mesh.handle(KUBELET_PROTOCOL, (stream) =>
     api.workerKubelets.accept(gateway.workerOf(stream.peer), duplexOf(stream)),
   );
-  mesh.serve(LEAVE_METHOD, async (_, from) => void (await remove(gateway.workerOf(from).node)));
-  mesh.serve(GRANT_METHOD, async (_, from) => {
+  inbox.serve(WORKER_LEAVE, async (_, from) => void (await remove(gateway.workerOf(from).node)));
+  inbox.serve(GRANT_KEYS, async (_, from) => {
     await store.readBarrier();
     const member = memberOfPeer(store, from);
     // Grant only to a member that has never run as a replica. After a start as a replica it may

@@ -4,15 +4,19 @@
  * is in the rotation record. Without a rotation nothing runs here.
  */
 
+import * as v from 'valibot';
+import type { Inbox } from '../actors/messages/inbox.ts';
+import { askPeer, declareMessage } from '../actors/messages/message.ts';
 import { authorityEndMs } from '../api/auth/pki.ts';
 import type { Consensus } from '../consensus/types.ts';
 import { ROTATION_LEVEL, requireLevel } from '../consensus/versions.ts';
-import { type ClusterKeys, isBefore, type Stage, stageOf } from '../encryption/key-set.ts';
+import { type ClusterKeys, isBefore, PHASES, type Stage, stageOf } from '../encryption/key-set.ts';
 import { backoffMs } from '../lib/backoff.ts';
 import type { Clock, Timer } from '../lib/clock.ts';
 import { messageOf, SkeinError } from '../lib/errors.ts';
 import type { Logger } from '../lib/logger.ts';
 import type { Random } from '../lib/random.ts';
+import { count } from '../lib/schema.ts';
 import { readMembers } from '../membership/members.ts';
 import type { Mesh } from '../mesh/types.ts';
 import { checkUnchanged } from '../store/keys.ts';
@@ -30,7 +34,8 @@ import {
 
 export type KeyRotationComponents = BeginComponents & {
   readonly store: Store;
-  readonly mesh: Pick<Mesh, 'self' | 'request' | 'serve' | 'onPeer'>;
+  readonly mesh: Pick<Mesh, 'self' | 'request' | 'onPeer'>;
+  readonly inbox: Inbox;
   readonly consensus: Pick<Consensus, 'onLeadership' | 'levels'>;
   /** The stage of the keys with which this node's certificates were issued. */
   readonly issuedAt: () => Stage;
@@ -41,9 +46,15 @@ export type KeyRotationComponents = BeginComponents & {
   readonly log: Logger;
 };
 
-/** The RPC method that asks a node whether it has reached a stage. */
-const KEYS_METHOD = 'node.keys';
-const ASK_DEADLINE_MS = 5_000;
+/** Asks a replica whether it has reached a stage. */
+export const HAS_REACHED_STAGE = declareMessage({
+  method: 'node.keys',
+  senders: ['replica'],
+  body: v.object({ generation: count, phase: v.picklist(PHASES) }),
+  answer: v.boolean(),
+  deadlineMs: 5_000,
+});
+
 const ASK_AGAIN = { initialMs: 200, maxMs: 60_000 };
 /** The longest sleep between steps, because timers do not notice adjustments of the wall clock. */
 const SLEEP_MS_MAX = 3_600_000;
@@ -70,8 +81,8 @@ export class KeyRotation {
 
   constructor(components: KeyRotationComponents) {
     this.#components = components;
-    const { mesh, consensus, store } = components;
-    mesh.serve(KEYS_METHOD, (stage) => this.#hasReached(stage as Stage));
+    const { mesh, inbox, consensus, store } = components;
+    inbox.serve(HAS_REACHED_STAGE, (stage) => this.#hasReached(stage));
     this.#unfollow = [
       followRotation(store, () => this.#wake()),
       mesh.onPeer(() => {
@@ -212,13 +223,13 @@ export class KeyRotation {
   async #askPending({ generation, phase, pending }: RotationRecord): Promise<Map<string, Answer>> {
     const { store, mesh } = this.#components;
     const stage = { generation, phase };
-    const options = { deadlineMs: ASK_DEADLINE_MS, signal: this.#shutdown.signal };
+    const { signal } = this.#shutdown;
     const ask = (peer: string): Promise<Answer> =>
       (peer === mesh.self
         ? this.#hasReached(stage)
-        : mesh.request(peer, KEYS_METHOD, stage, options)
+        : askPeer(mesh, HAS_REACHED_STAGE, { peer, body: stage, signal })
       ).then(
-        (hasReached) => (hasReached === true ? 'confirmed' : 'working'),
+        (hasReached) => (hasReached ? 'confirmed' : 'working'),
         () => 'unreachable',
       );
     const asked = readMembers(store).filter(({ node }) => pending.includes(node));

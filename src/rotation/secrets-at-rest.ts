@@ -4,6 +4,9 @@
  * its own disk.
  */
 
+import * as v from 'valibot';
+import type { Inbox } from '../actors/messages/inbox.ts';
+import { askPeer, declareMessage, NO_BODY } from '../actors/messages/message.ts';
 import type { Consensus } from '../consensus/types.ts';
 import { ENCRYPTION_LEVEL } from '../consensus/versions.ts';
 import type { SecretsNodeStatus, SecretsStatus } from '../control/types.ts';
@@ -21,6 +24,7 @@ import type { Clock, Timer } from '../lib/clock.ts';
 import { messageOf, SkeinError } from '../lib/errors.ts';
 import type { Logger } from '../lib/logger.ts';
 import type { Random } from '../lib/random.ts';
+import { count, type Infer } from '../lib/schema.ts';
 import { readMembers } from '../membership/members.ts';
 import type { Mesh } from '../mesh/types.ts';
 import { ENCRYPTION_RECORD_KEY, type Encryption } from '../store/encryption.ts';
@@ -29,14 +33,26 @@ import type { Store } from '../store/types.ts';
 import { Purge } from './purge.ts';
 import { WitnessPurge } from './witness-purge.ts';
 
-/** The RPC method that returns a node's progress. */
-export const SECRETS_METHOD = 'node.secrets';
+/** Returns how far a replica has purged its disk of data from before the current data key. */
+export const PURGE_PROGRESS = declareMessage({
+  method: 'node.secrets',
+  senders: ['replica'],
+  body: NO_BODY,
+  answer: v.object({
+    /** The revision of the current encryption record, 0 if there is none. */
+    record: count,
+    /** Describes the older data that is still on the disk. */
+    left: v.optional(v.string()),
+  }),
+  deadlineMs: 3_000,
+});
 
 export type SecretsComponents = {
   readonly store: Store;
   readonly encryption: Encryption;
   readonly keyring: Pick<Keyring, 'clusterKey'>;
-  readonly mesh: Pick<Mesh, 'self' | 'request' | 'serve'>;
+  readonly mesh: Pick<Mesh, 'self' | 'request'>;
+  readonly inbox: Inbox;
   readonly consensus: Pick<Consensus, 'oldestStored' | 'discardOld' | 'onLeadership' | 'levels'>;
   /** The paths of local snapshots from before the current record. Default: none. */
   readonly outdatedSnapshots?: () => Promise<readonly string[]>;
@@ -56,10 +72,8 @@ export type SecretsChange = {
   readonly kinds?: readonly string[];
 };
 
-/** `record`: the revision of the current encryption record, 0 if there is none. */
-type Progress = { readonly record: number; readonly left?: string };
+type Progress = Infer<typeof PURGE_PROGRESS.answer>;
 
-const ASK_DEADLINE_MS = 3_000;
 const TAKE_OVER_RETRY = { initialMs: 500, maxMs: 10_000 };
 
 /** Encryption at rest on one node. Starts at once. */
@@ -76,7 +90,7 @@ export class SecretsAtRest {
     this.#components = components;
     this.#purge = new Purge(components);
     this.#witnessPurge = new WitnessPurge(components);
-    components.mesh.serve(SECRETS_METHOD, () => this.#progress());
+    components.inbox.serve(PURGE_PROGRESS, () => this.#progress());
     this.#unfollow = components.consensus.onLeadership(({ kind }) => {
       this.#leading = kind === 'gained';
       this.#retry?.cancel();
@@ -186,13 +200,7 @@ export class SecretsAtRest {
   async #ask(peer: string): Promise<Progress> {
     const { mesh } = this.#components;
     if (peer === mesh.self) return this.#progress();
-    const options = { deadlineMs: ASK_DEADLINE_MS, signal: this.#shutdown.signal };
-    const answer = await mesh.request(peer, SECRETS_METHOD, {}, options);
-    const { record, left } = (answer ?? {}) as Partial<Record<string, unknown>>;
-    return {
-      record: typeof record === 'number' ? record : 0,
-      ...(typeof left === 'string' ? { left } : {}),
-    };
+    return askPeer(mesh, PURGE_PROGRESS, { peer, signal: this.#shutdown.signal });
   }
 
   /**

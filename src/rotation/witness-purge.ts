@@ -4,9 +4,10 @@
  * repeats that until the witness reports nothing older on its disk.
  */
 
-import type { LogIndex } from '../../raft/types.ts';
+import { askPeer } from '../actors/messages/message.ts';
+import { DISCARD_LOG } from '../consensus/messages.ts';
 import { storedUpTo } from '../consensus/storage.ts';
-import { type Consensus, DISCARD_METHOD } from '../consensus/types.ts';
+import type { Consensus } from '../consensus/types.ts';
 import type { SecretsNodeStatus } from '../control/types.ts';
 import type { WitnessRecord } from '../data-directory/data-dir.ts';
 import { backoffMs } from '../lib/backoff.ts';
@@ -27,8 +28,6 @@ export type WitnessPurgeComponents = {
   readonly clock: Clock;
   readonly random: Random;
 };
-
-const ASK_DEADLINE_MS = 3_000;
 
 /** Starts at once; does nothing without witnesses. */
 export class WitnessPurge {
@@ -79,19 +78,14 @@ export class WitnessPurge {
   async #ask({ node, peer }: WitnessRecord): Promise<SecretsNodeStatus> {
     const { mesh, encryption } = this.#components;
     const { since } = encryption;
-    const options = { deadlineMs: ASK_DEADLINE_MS, signal: this.#shutdown.signal };
+    const { signal } = this.#shutdown;
     try {
-      const answer = await mesh.request(peer, DISCARD_METHOD, since, options);
-      const { entry, snapshot } = (answer ?? {}) as Partial<Record<string, unknown>>;
-      const left = storedUpTo({ entry: asIndex(entry), snapshot: asIndex(snapshot) }, since);
+      const { entry, snapshot } = await askPeer(mesh, DISCARD_LOG, { peer, body: since, signal });
+      const left = storedUpTo({ entry, snapshot }, since);
       if (left === undefined) return { node, state: 'done' };
       return { node, state: 'pending', detail: `it holds ${left}` };
     } catch (error) {
       return { node, state: 'unreachable', detail: messageOf(error) };
     }
   }
-}
-
-function asIndex(value: unknown): LogIndex | undefined {
-  return typeof value === 'number' ? (value as LogIndex) : undefined;
 }

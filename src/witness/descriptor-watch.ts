@@ -4,10 +4,11 @@
  * the moment at which they need the witness.
  */
 
+import { askPeer } from '../actors/messages/message.ts';
 import { descriptorsProbe } from '../health/machine-probes.ts';
 import { sleep } from '../lib/async.ts';
 import type { Clock } from '../lib/clock.ts';
-import { DESCRIPTORS_METHOD, DESCRIPTORS_PERIOD_MS } from '../membership/witness-protocol.ts';
+import { DESCRIPTORS_PERIOD_MS, WITNESS_DESCRIPTORS } from '../membership/witness-protocol.ts';
 import type { Mesh } from '../mesh/types.ts';
 
 export type DescriptorWatchComponents = {
@@ -34,8 +35,7 @@ export async function watchDescriptors(
     wasExhausted = isExhausted;
     for (const { peer } of mesh.peers().filter(({ connected, witness }) => connected && !witness)) {
       // A replica of release 0.5.0 refuses the method. A lost report is repeated, or expires.
-      const options = { deadlineMs: DESCRIPTORS_PERIOD_MS, signal };
-      mesh.request(peer, DESCRIPTORS_METHOD, { isExhausted }, options).catch(() => {});
+      askPeer(mesh, WITNESS_DESCRIPTORS, { peer, body: { isExhausted }, signal }).catch(() => {});
     }
   }
 }

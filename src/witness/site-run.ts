@@ -2,6 +2,9 @@
 
 import { readdir } from 'node:fs/promises';
 import { basename } from 'node:path';
+import { createInbox, type Inbox } from '../actors/messages/inbox.ts';
+import { askPeer } from '../actors/messages/message.ts';
+import { OrderReceiver } from '../actors/orders/receiver.ts';
 import { createActorSystem } from '../actors/system.ts';
 import type { ActorSystem } from '../actors/types.ts';
 import { createFileStorage, walDirectory } from '../consensus/file-storage.ts';
@@ -10,7 +13,6 @@ import { createWitness, type Witness } from '../consensus/witness/witness.ts';
 import type { BlobRequest, OpenBlob } from '../contracts/blobs.ts';
 import type { SiteView } from '../control/witness-types.ts';
 import type { WitnessSite } from '../extension/host.ts';
-import { OrderReceiver } from '../extension/orders/receiver.ts';
 import { sleep } from '../lib/async.ts';
 import { backoffMs } from '../lib/backoff.ts';
 import { hasCode, messageOf, SkeinError } from '../lib/errors.ts';
@@ -22,11 +24,10 @@ import { compareAsWitness } from '../membership/clocks/start-comparing.ts';
 import { decideSuperseded } from '../membership/joining/superseded.ts';
 import { forwardSplitQuestions } from '../membership/split/protocol.ts';
 import {
-  ANNOUNCE_METHOD,
-  PEERS_METHOD,
-  parsePeerList,
-  REMOVED_METHOD,
-  WITNESS_LEAVE_METHOD,
+  REMOVED,
+  WITNESS_LEAVE,
+  WITNESS_PEERS,
+  WITNESS_START,
 } from '../membership/witness-protocol.ts';
 import { checkClaim, nextStart, type Refusal } from '../mesh/introduction.ts';
 import { createMesh, type MeshComponents, type MeshNode } from '../mesh/mesh.ts';
@@ -55,13 +56,13 @@ export type SiteRunOptions = {
 };
 
 const ANNOUNCE_BACKOFF = { initialMs: 200, maxMs: 30_000 };
-const REQUEST_DEADLINE_MS = 30_000;
 
 export class SiteRun {
   readonly #components: SiteComponents;
   readonly #options: SiteRunOptions;
   readonly #mesh: MeshNode;
   readonly #actors: ActorSystem;
+  readonly #inbox: Inbox;
   readonly #stopping = new AbortController();
   readonly #startMs: number;
   readonly #start: number;
@@ -75,6 +76,7 @@ export class SiteRun {
     this.#mesh = mesh;
     const { clock, random, logger } = components;
     this.#actors = createActorSystem({ clock, random, logger }, { node: mesh.self });
+    this.#inbox = createInbox(mesh, this.#actors);
     this.#start = nextStart(options.saved.file);
     this.#startMs = components.clock.monotonicMs();
   }
@@ -123,7 +125,7 @@ export class SiteRun {
 
   /** Asks the cluster to remove this witness. The answer may be lost after a success. */
   async requestRemoval(): Promise<void> {
-    await this.#askReplica(WITNESS_LEAVE_METHOD, {});
+    await askPeer(this.#mesh, WITNESS_LEAVE, this.#toReplica());
   }
 
   async stop(): Promise<void> {
@@ -155,7 +157,7 @@ export class SiteRun {
     });
     this.#https = await this.#components.httpsPorts.use(mesh, saved.file.settings);
     this.#serve();
-    forwardSplitQuestions(mesh);
+    forwardSplitQuestions(mesh, this.#inbox);
     const stored = new StoredEntries(walDirectory(log), this.#components.clock);
     const storage = createFileStorage({ directory: log, nodeId: peer, clusterId, stored });
     this.#witness = await createWitness(
@@ -189,6 +191,7 @@ export class SiteRun {
     const comparison = new ClockComparison({
       clock: new AgreedClock(clock),
       mesh,
+      inbox: this.#inbox,
       log,
       isSynchronized,
     });
@@ -200,25 +203,18 @@ export class SiteRun {
     const { saved, onEnd } = this.#options;
     const isReplica = (from: string) =>
       saved.file.peers.some(({ peer, witness }) => peer === from && !witness);
-    const fromReplica = (from: string): void => {
-      if (isReplica(from)) return;
-      throw new SkeinError('not-admitted', 'only a replica may send this');
-    };
-    this.#mesh.serve(PEERS_METHOD, async (body, from) => {
-      fromReplica(from);
-      const list = parsePeerList(body);
+    const [mesh, inbox] = [this.#mesh, this.#inbox];
+    inbox.serve(WITNESS_PEERS, async (list, from) => {
       if (list.revision <= saved.file.revision || this.#diverged.includes(from)) return {};
       const written = saved.save(list);
       this.#admit();
       await written.catch((error: unknown) => onEnd({ kind: 'failed', error }));
       return {};
     });
-    const mesh = this.#mesh;
-    const orders = new OrderReceiver({ mesh, actors: this.#actors, isReplica }, 'witness');
+    const orders = new OrderReceiver({ mesh, inbox, actors: this.#actors, isReplica }, 'witness');
     for (const hook of this.#components.siteHooks)
       hook({ id: basename(this.#options.directory), mesh, orders });
-    this.#mesh.serve(REMOVED_METHOD, async (_body, from) => {
-      fromReplica(from);
+    inbox.serve(REMOVED, () => {
       onEnd({ kind: 'removed' });
       return {};
     });
@@ -244,7 +240,7 @@ export class SiteRun {
       try {
         await sleep(backoffMs(attempt, ANNOUNCE_BACKOFF, random), clock, signal);
         await this.#countStart();
-        await this.#askReplica(ANNOUNCE_METHOD, body);
+        await askPeer(this.#mesh, WITNESS_START, { ...this.#toReplica(), body });
         logger.info({ addresses: body.addresses }, 'the cluster has recorded this start');
         return;
       } catch (error) {
@@ -271,13 +267,13 @@ export class SiteRun {
     saved.save({ revision: 0 }).catch((error: unknown) => onEnd({ kind: 'failed', error }));
   }
 
-  async #askReplica(method: string, body: object): Promise<unknown> {
+  /** Chooses the replica that gets a message: the leader, if it is connected. */
+  #toReplica(): { readonly peer: string; readonly signal: AbortSignal } {
     const replicas = this.#mesh.peers().filter(({ connected, witness }) => connected && !witness);
     const leader = this.#witness?.status().leader;
     const replica = replicas.find(({ peer }) => peer === leader) ?? replicas[0];
     if (replica === undefined) throw new SkeinError('peer-unreachable', 'no node is connected');
-    const options = { deadlineMs: REQUEST_DEADLINE_MS, signal: this.#stopping.signal };
-    return this.#mesh.request(replica.peer, method, body, options);
+    return { peer: replica.peer, signal: this.#stopping.signal };
   }
 
   #onRefused(by: string, { kind, detail }: Refusal): void {

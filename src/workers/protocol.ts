@@ -1,11 +1,14 @@
 /**
- * The protocol between a worker and a replica. The mesh lets workers use the methods and protocols
- * whose names begin with `worker`.
+ * The protocol between a worker and a replica. A replica of release 0.5.0 lets a worker send only
+ * messages whose names begin with `worker.`, and open only protocols below `/skein/worker/`.
  */
 
+import * as v from 'valibot';
+import { anyRecord, declareMessage, NO_BODY, UNCHECKED } from '../actors/messages/message.ts';
 import type { StatusObject } from '../api/types.ts';
 import type { NodeStatusReport } from '../control/types.ts';
 import type { WorkerFile } from '../data-directory/data-dir.ts';
+import { count, type Infer, matching } from '../lib/schema.ts';
 import type { Report } from '../membership/liveness/protocol.ts';
 import type { WorkerRecord } from '../membership/worker-records.ts';
 import type { Key } from '../store/types.ts';
@@ -19,24 +22,6 @@ export const SESSION_PROTOCOL = '/skein/worker/session/1';
 export const KUBELET_PROTOCOL = '/skein/worker/kubelet/1';
 /** The leader's stream to a replica, which reports the workers that it serves. */
 export const ATTENDANCE_PROTOCOL = '/skein/attendance/1';
-
-/** A `Call` of the API; answered with a `CallAnswer`. */
-export const CALL_METHOD = 'worker.call';
-/**
- * A read barrier. The answer is the number of the batch that brings the worker's copy up to date
- * with all writes before the barrier.
- */
-export const SYNC_METHOD = 'worker.sync';
-/** Shows that the home's main thread runs, and still has the session. */
-export const PING_METHOD = 'worker.ping';
-/** Null or a `StatusQuestion`; answered with a `WorkerStatus`. */
-export const STATUS_METHOD = 'worker.status';
-/** Asks for the worker's removal. */
-export const LEAVE_METHOD = 'worker.leave';
-/** `skein chaos stop` on a trusted worker; answered with a `ChaosStopReport`. */
-export const CHAOS_STOP_METHOD = 'worker.chaos-stop';
-/** Asks for the keys, after a promotion. Not open to workers. */
-export const GRANT_METHOD = 'node.grant';
 
 /** The most keys that a worker may report as already held. Objects beyond this are sent again. */
 export const HELD_MAX = 100_000;
@@ -100,34 +85,99 @@ export const CALLS = [
   'requestToken',
 ] as const;
 
-export type Call = {
-  readonly method: (typeof CALLS)[number];
-  /** The arguments as JSON, which keeps integers of 64 bits. */
-  readonly text: string;
-  /** The field manager. */
-  readonly manager: string;
-};
+export type Call = Infer<typeof WORKER_CALL.body>;
+export type CallAnswer = Infer<typeof WORKER_CALL.answer>;
+export type StatusQuestion = NonNullable<Infer<typeof WORKER_STATUS.body>>;
+export type WorkerStatus = Infer<typeof WORKER_STATUS.answer>;
+
+/** A call of the API. */
+export const WORKER_CALL = declareMessage({
+  method: 'worker.call',
+  senders: ['worker'],
+  body: v.object({
+    method: v.picklist(CALLS),
+    /** The arguments as JSON, which keeps integers of 64 bits. */
+    text: v.string(),
+    /** The field manager. */
+    manager: matching(/^[\w.-]{1,128}$/),
+  }),
+  // `batch` is the number of the batch that includes the effect of the call. `text` is the result
+  // as JSON.
+  answer: v.union([
+    v.object({ batch: count, text: v.string() }),
+    v.object({ batch: count, status: anyRecord<StatusObject>() }),
+  ]),
+  deadlineMs: 30_000,
+  bytesMax: 4 * 1024 * 1024,
+});
 
 /**
- * `batch` is the number of the batch that includes the effect of the call. `text` is the result as
- * JSON.
+ * A read barrier. The answer is the number of the batch that brings the worker's copy up to date
+ * with all writes before the barrier.
  */
-export type CallAnswer = { readonly batch: number } & (
-  | { readonly text: string }
-  | { readonly status: StatusObject }
-);
+export const WORKER_SYNC = declareMessage({
+  method: 'worker.sync',
+  senders: ['worker'],
+  body: NO_BODY,
+  answer: count,
+  deadlineMs: 15_000,
+});
+
+/** Shows that the home's main thread runs, and still has the session. */
+export const WORKER_PING = declareMessage({
+  method: 'worker.ping',
+  senders: ['worker'],
+  body: NO_BODY,
+  answer: UNCHECKED,
+  deadlineMs: 5000,
+});
 
 /**
- * Extends a status request: the answer also has `outageCounts`, `home` and some of the failing
- * workers. Release 0.4.0 ignores the question.
+ * Returns the home's `skein status` report, and its wall time for workers of release 0.5.0. With
+ * `check`, which release 0.4.0 ignores, the report also has `outageCounts`, `home` and some of the
+ * failing workers.
  */
-export type StatusQuestion = { readonly check: true };
+export const WORKER_STATUS = declareMessage({
+  method: 'worker.status',
+  senders: ['worker'],
+  body: v.nullish(v.object({ check: v.literal(true) })),
+  answer: v.object({ report: anyRecord<NodeStatusReport>(), nowMs: v.optional(v.number()) }),
+  deadlineMs: 3000,
+  concurrentMax: 64,
+});
+
+/** Asks for the worker's removal. */
+export const WORKER_LEAVE = declareMessage({
+  method: 'worker.leave',
+  senders: ['worker'],
+  body: NO_BODY,
+  answer: UNCHECKED,
+  deadlineMs: 30_000,
+  concurrentMax: 16,
+});
+
+/** `skein chaos stop` on a trusted worker; answered with a `ChaosStopReport`. */
+export const WORKER_CHAOS_STOP = declareMessage({
+  method: 'worker.chaos-stop',
+  senders: ['worker'],
+  body: NO_BODY,
+  answer: anyRecord(),
+  deadlineMs: 55_000,
+  concurrentMax: 16,
+});
 
 /**
- * The home's `skein status` report, and its wall time for workers of release 0.5.0. The report
- * lists other workers only in answer to a `StatusQuestion`.
+ * Asks for the cluster's keys. The sender is a worker that has been promoted, and that the mesh
+ * therefore admits as a replica. Read the answer with `parseGrant`.
  */
-export type WorkerStatus = { readonly report: NodeStatusReport; readonly nowMs: number };
+export const GRANT_KEYS = declareMessage({
+  method: 'node.grant',
+  senders: ['replica'],
+  body: NO_BODY,
+  answer: UNCHECKED,
+  deadlineMs: 30_000,
+  concurrentMax: 16,
+});
 
 /**
  * What a replica tells the leader about a worker: the worker's report, or that its session has

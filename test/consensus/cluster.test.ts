@@ -417,10 +417,8 @@ t.test('consensus: garbage from a peer is refused, and the group continues', asy
   }
   for (const method of ['consensus.propose', 'consensus.control']) {
     for (const body of [null, 7, 'x', { items: 'x', deadlineMs: 1 }, { order: 'add', node: 4 }]) {
-      await stranger
-        .request(leader.name, method, body, { deadlineMs: 1000 })
-        .then((answer) => t.match(answer, { kind: 'refused' }))
-        .catch((error) => t.equal(error.code, 'config-invalid'));
+      const asked = stranger.request(leader.name, method, body, { deadlineMs: 1000 });
+      await t.rejects(asked, { code: 'message-invalid' });
     }
   }
   await write(leader.store, 'x');

@@ -4,7 +4,7 @@ import { setImmediate as nextTurn } from 'node:timers/promises';
 import { unpack } from 'msgpackr';
 import t, { type Test } from 'tap';
 import { timingOf } from '../../src/consensus/consensus-options.ts';
-import { DOUBT_METHOD } from '../../src/consensus/types.ts';
+import { DOUBT } from '../../src/consensus/messages.ts';
 import { QUIET_LEVEL } from '../../src/consensus/versions.ts';
 import { StoreState } from '../../src/store/state.ts';
 import { TestCluster } from '../support/consensus-cluster.ts';
@@ -95,7 +95,7 @@ t.test('idle group: a learner that restarts does not wait for the end of its res
 t.test('idle group: the leader is told once that a state machine does not answer', async (t) => {
   const { leader, learnerState, pass } = await startPair(t, QUIET_LEVEL);
   const doubts: unknown[] = [];
-  leader.mesh.serve(DOUBT_METHOD, async (body, from) => void doubts.push([from, body]));
+  leader.mesh.serve(DOUBT.method, async (body, from) => void doubts.push([from, body]));
   learnerState.silentMs = 900;
   await pass(2000);
   t.strictSame(doubts, []);

@@ -32,7 +32,7 @@ function bench({ voters = ['a', 'b', 'c'], learners = [], ...membership }: Bench
     const engine = { writeAgeMs: 0, applied: node.status().applied };
     const request = async (peer: string): Promise<unknown> => {
       if (world.dead.has(peer)) throw new Error('it does not answer');
-      if (world.hanging.has(peer)) return { kind: 'again' };
+      if (world.hanging.has(peer)) return { kind: 'again', reason: 'its disk hangs' };
       return { kind: 'done', fitness: members.get(peer)?.duties.fitness };
     };
     const unfit = () => new Set([...world.unfit, ...(world.impaired.has(id) ? [id] : [])]);

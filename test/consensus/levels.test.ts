@@ -24,6 +24,7 @@ import { SkeinError } from '../../src/lib/errors.ts';
 import { silentLogger } from '../../src/lib/logger.ts';
 import type { Mesh } from '../../src/mesh/types.ts';
 import { TestCluster, type TestMember } from '../support/consensus-cluster.ts';
+import { withInbox } from '../support/inbox.ts';
 import { pacedClock } from '../support/paced-clock.ts';
 import { put } from '../support/store-values.ts';
 import { until } from '../support/until.ts';
@@ -167,7 +168,7 @@ function leadingKeeper(t: Test, hold?: LevelKeeperComponents['hold']) {
   };
   const keeper = new LevelKeeper(
     {
-      mesh: mesh as unknown as Mesh,
+      ...withInbox(mesh as unknown as Mesh),
       clock,
       logger: silentLogger,
       level: () => 1,
@@ -234,7 +235,7 @@ t.test('levels: a hold counts although a new leader has not applied it yet', asy
   t.strictSame(proposed, [2]);
 });
 
-t.test('levels: a member without LEVELS_METHOD counts as the first release', async (t) => {
+t.test('levels: a member that does not tell its levels counts as the first release', async (t) => {
   const { keeper, answers, proposed, pass } = leadingKeeper(t);
   answers.set('c', new SkeinError('peer-unreachable', 'away'));
   await pass(5000);

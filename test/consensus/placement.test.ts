@@ -7,6 +7,7 @@ import { betterLeader, type LinkReport } from '../../src/consensus/placement.ts'
 import { SkeinError } from '../../src/lib/errors.ts';
 import type { PathListener, PeerPath } from '../../src/mesh/paths.ts';
 import type { RequestHandler } from '../../src/mesh/types.ts';
+import { withInbox } from '../support/inbox.ts';
 import { VirtualClock } from '../support/virtual-clock.ts';
 
 /** `sites[n]` is the router of the n-th member, a, b, ...; `-` for one that can be dialled. */
@@ -102,7 +103,7 @@ function reporter() {
       world.sent.push([peer, body]);
     },
   };
-  const reports = new LinkReports({ mesh, clock });
+  const reports = new LinkReports({ ...withInbox(mesh), clock });
   const direct = { dialledBy: 'self', behindNat: false, peerBehindNat: false } as const;
   return {
     ...{ reports, world, clock },
@@ -156,9 +157,9 @@ t.test(
 t.test('link reports: a leader keeps what it is sent until another one leads', async (t) => {
   const { reports, receive } = reporter();
   await receive('a', { relayed: ['c'], hiddenFrom: [] });
-  await receive('c', 'nonsense');
+  await t.rejects(receive('c', 'nonsense'), { code: 'message-invalid' });
   reports.follow('b');
-  t.strictSame([reports.of('a')?.relayed, reports.of('c')?.relayed], [['c'], []]);
+  t.strictSame([reports.of('a')?.relayed, reports.of('c')], [['c'], undefined]);
   reports.follow('c');
   t.equal(reports.of('a'), undefined);
 });

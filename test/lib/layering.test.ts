@@ -7,6 +7,7 @@ import {
   findViolations,
   MAY_IMPORT,
   ownApiCallIn,
+  rawRequestIn,
   wayOutIn,
   whyForbidden,
   whyPackageForbidden,
@@ -17,6 +18,14 @@ t.test('layering: imports go up the list, never down', async (t) => {
   t.match(whyForbidden('src/consensus/wal.ts', 'src/store/state.ts'), 'may not import');
   t.match(whyForbidden('src/api/verbs/get.ts', 'src/client/types.ts'), 'may not import');
   t.match(whyForbidden('raft/log.ts', 'src/lib/invariant.ts'), 'may not import');
+});
+
+t.test('layering: a request between nodes is a declared message', async (t) => {
+  for (const code of ['mesh.serve(NAME, answer)', 'this.#mesh\n  .request(peer, NAME)']) {
+    t.match(rawRequestIn('src/node/a.ts', code), { why: /declare a message/ });
+    t.equal(rawRequestIn('src/actors/messages/inbox.ts', code), undefined);
+  }
+  t.equal(rawRequestIn('src/node/a.ts', 'askPeer(mesh, NAME, { peer })'), undefined);
 });
 
 t.test('layering: no agent imports another, but both import what they share', async (t) => {

@@ -5,7 +5,7 @@ import { SkeinError } from '../../src/lib/errors.ts';
 import { silentLogger } from '../../src/lib/logger.ts';
 import { putMember, readMembers } from '../../src/membership/members.ts';
 import { removeNode } from '../../src/membership/removal.ts';
-import { REMOVED_METHOD } from '../../src/membership/witness-protocol.ts';
+import { REMOVED } from '../../src/membership/witness-protocol.ts';
 import { readWitnesses, witnessKey } from '../../src/membership/witness-records.ts';
 import { workerKey } from '../../src/membership/worker-records.ts';
 import { deleteWorker } from '../../src/membership/workers.ts';
@@ -90,7 +90,7 @@ t.test(
     });
     t.strictSame(world.done, [
       'group without peer-node3',
-      `tell peer-node3 ${REMOVED_METHOD} {"clusterId":"c"} with 3 members`,
+      `tell peer-node3 ${REMOVED.method} {"clusterId":"c"} with 3 members`,
       'delete Node node3 {} with 2 members',
       `delete Pod a {"gracePeriodSeconds":0,"preconditions":{},"disruption":${JSON.stringify(NODE_GONE)}} with 2 members`,
     ]);

@@ -4,6 +4,7 @@ import type { DiskShortage } from '../../src/data-directory/free-space.ts';
 import { memberKey } from '../../src/membership/members.ts';
 import { neededForQuorum, VotersFreeSpace } from '../../src/membership/voters-free-space.ts';
 import type { PeerEvent, RequestHandler } from '../../src/mesh/types.ts';
+import { inboxOn } from '../support/inbox.ts';
 import { createLocalStore } from '../support/local-store.ts';
 
 const SHORT = { freeMib: 40, reserveMib: 128 };
@@ -53,6 +54,7 @@ async function member(self: string, peers: string[]) {
   }
   const disk: { shortage: DiskShortage | undefined } = { shortage: undefined };
   const room = new VotersFreeSpace({
+    inbox: inboxOn({ serve: (_method, handler) => void links.handlers.set(self, handler) }),
     mesh: {
       self,
       peers: () => peers.map((peer) => ({ peer, connected: true, addresses: [] })),
@@ -60,7 +62,6 @@ async function member(self: string, peers: string[]) {
         links.listeners.set(self, listener);
         return () => {};
       },
-      serve: (_method, handler) => void links.handlers.set(self, handler),
       request: async (peer, _method, body) => {
         links.requests++;
         if (links.failing) throw new Error('the link is down');

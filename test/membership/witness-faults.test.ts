@@ -33,11 +33,12 @@ async function bench(t: Test) {
   const peers = () => [{ peer: 'w', ...world.link, witness: true as const, addresses: [] }];
   type Handler = (body: unknown, from: string) => unknown;
   const handlers: Handler[] = [];
-  const serve = (_: string, handler: Handler) => void handlers.push(handler);
+  const serve = (_: unknown, handler: Handler) => void handlers.push(handler);
   const report = (isExhausted: boolean, from = 'w') => handlers[0]?.({ isExhausted }, from);
-  const mesh = { self: 'a', incarnation: 'first', peers, serve: serve as never };
+  const mesh = { self: 'a', incarnation: 'first', peers };
+  const inbox = { serve: serve as never };
   await putMember(store, MEMBER);
-  t.teardown(watchWitnessFaults({ mesh, consensus: { status }, store, clock, log }));
+  t.teardown(watchWitnessFaults({ mesh, inbox, consensus: { status }, store, clock, log }));
   t.equal(clock.msToNext(), undefined, 'no timer runs without a witness');
   const record = { node: 'far', peer: 'w', addresses: [] };
   await store.transact({ checks: [], operations: [putRecord(witnessKey('far'), record)] });

@@ -278,7 +278,7 @@ t.test('discovery: a replica dials a worker that has lost its home', async (t) =
   const mesh = await startNode(t, { identity: identity.bytes });
   replica.admitOnDemand(mesh.self, { role: 'worker', addresses: [] });
   mesh.admitOnDemand(replica.self, { role: 'replica', addresses: [] });
-  replica.serve('worker.ping', async () => true);
+  replica.serve('worker.ping', async () => true, { senders: ['worker'] });
   let reportLoss = () => {};
   const uplink = {
     home: replica.self as string | undefined,

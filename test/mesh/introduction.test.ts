@@ -139,7 +139,7 @@ for (const [refuser, refused, told] of [
     refusing.mesh.admitOnDemand(copy.mesh.self, { role: refused, addresses: [] });
     const addresses = refusing.mesh.addresses();
     copy.mesh.admitOnDemand(refusing.mesh.self, { role: refuser, addresses });
-    refusing.mesh.serve('worker.echo', async (body) => body);
+    refusing.mesh.serve('worker.echo', async (body) => body, { senders: ['replica', 'worker'] });
     const asked = copy.mesh.request(refusing.mesh.self, 'worker.echo', 1, { deadlineMs: 10_000 });
     await t.rejects(asked, { code: 'peer-unreachable' });
     t.equal(copy.refusals.length, told);

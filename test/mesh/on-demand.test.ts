@@ -17,7 +17,8 @@ async function pair(t: Test, limits: Partial<MeshLimits> = {}) {
   replica.admitOnDemand(worker.self, { role: 'worker', addresses: worker.addresses() });
   worker.admitOnDemand(replica.self, { role: 'replica', addresses });
   for (const node of [replica, worker]) {
-    for (const method of ['worker.who', 'node.who']) node.serve(method, async (_, from) => from);
+    node.serve('worker.who', async (_, from) => from, { senders: ['replica', 'worker'] });
+    node.serve('node.who', async (_, from) => from);
     for (const protocol of [ECHO, '/skein/echo/1']) {
       node.handle(protocol, async (stream) => {
         for await (const frame of stream.frames) await stream.send(frame);
@@ -93,7 +94,7 @@ t.test(
   'on demand: a link is closed when it is unused, not during a stream or a long request',
   async (t) => {
     const { replica, wire, ask, open } = await pair(t, { unusedStayMs: 100 });
-    replica.serve('worker.slow', () => pass(400));
+    replica.serve('worker.slow', () => pass(400), { senders: ['worker'] });
     await ask('worker.slow');
     const stream = await open(ECHO);
     await pass(400);
@@ -120,7 +121,7 @@ t.test("on demand: a worker's requests and streams are limited", async (t) => {
   const limits = { workerRequestsMax: 2, workerStreamsMax: 5, workerFrameBytesMax: 1000 };
   const { replica, ask, open } = await pair(t, limits);
   const gate = Promise.withResolvers<void>();
-  replica.serve('worker.wait', () => gate.promise);
+  replica.serve('worker.wait', () => gate.promise, { senders: ['worker'] });
   const waiting = [ask('worker.wait'), ask('worker.wait')];
   t.ok(hasCode(await ask('worker.who').catch((error) => error), 'overloaded'));
   gate.resolve();

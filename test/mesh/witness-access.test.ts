@@ -11,6 +11,8 @@ import { startNode } from './support.ts';
 
 const within = { deadlineMs: 10_000 };
 const METHODS = ['witness.x', 'consensus.levels', 'consensus.control', 'consensus.propose', 'new'];
+const FROM_WITNESS = ['witness.x', 'consensus.levels'];
+const OPEN_TO_WITNESSES = { senders: ['replica', 'witness'] } as const;
 const PROTOCOLS = ['/skein/raft/1', '/skein/raft-snapshot/1', '/skein/worker/x/1', '/skein/new/1'];
 const CONSENSUS = ['/skein/raft/1', '/skein/raft-snapshot/1'];
 
@@ -20,7 +22,10 @@ async function connect(t: Test, count = 1) {
   const replicas = await Promise.all(Array.from({ length: count }, () => startNode(t)));
   const all = [witness, ...replicas];
   for (const node of all) {
-    for (const method of METHODS) node.serve(method, async () => 'served');
+    for (const method of METHODS) {
+      const rules = FROM_WITNESS.includes(method) ? OPEN_TO_WITNESSES : {};
+      node.serve(method, async () => 'served', rules);
+    }
     for (const protocol of PROTOCOLS) node.handle(protocol, (one) => one.send(Uint8Array.of(1)));
     const members = new Map(all.map((one) => [one.self, one.addresses()]));
     node.admit(members, new Set(node === witness ? [] : [witness.self]));
@@ -44,9 +49,12 @@ t.test('witness access: only what consensus needs passes, in either direction', 
   const { witness, replicas } = await connect(t);
   const [replica] = replicas;
   t.match(replica.peers(), [{ peer: witness.self, witness: true }]);
-  const both = ['witness.x', 'consensus.levels'];
-  t.strictSame(await openTo(witness, replica), [...both, ...CONSENSUS]);
-  t.strictSame(await openTo(replica, witness), [...both, 'consensus.control', ...CONSENSUS]);
+  t.strictSame(await openTo(witness, replica), [...FROM_WITNESS, ...CONSENSUS]);
+  t.strictSame(await openTo(replica, witness), [
+    ...FROM_WITNESS,
+    'consensus.control',
+    ...CONSENSUS,
+  ]);
 });
 
 t.test('witness access: a witness neither hears nor spreads gossip', async (t) => {

@@ -6,7 +6,6 @@
 import { EventEmitter } from 'node:events';
 import { mkdir } from 'node:fs/promises';
 import { openRuntime } from '../../agents/node/pods/runtime/open-runtime.ts';
-import { createActorSystem } from '../../src/actors/system.ts';
 import type { Client } from '../../src/client/types.ts';
 import { serveControl } from '../../src/control/server.ts';
 import { dataPaths } from '../../src/data-directory/data-dir.ts';
@@ -121,14 +120,14 @@ async function startServices(context: NodeContext): Promise<Client> {
   const journal = startNodeJournal(context);
   const local = await openLocalApi(context, journal, OF_FEATURES);
   const { client, usage, permissions } = local;
-  const actors = createActorSystem({ ...shared, logger: shared.log, remote: core.mesh });
+  const { actors } = core;
   stops.add('actors', () => actors.shutdown());
   const api = await startApi(context, local, NO_SOURCES);
   const { authorizer } = permissions;
   const leases = connectNodeLeases({ ...core, ...shared }, config.nodeLeaseDurationSeconds);
   const gateway = openGateway(context, local);
   const readiness = () => undefined;
-  const replicas = new Liveness({ ...shared, ...core, actors, readiness }, config.nodeName);
+  const replicas = new Liveness({ ...shared, ...core, readiness }, config.nodeName);
   stops.add('liveness', async () => replicas.stop());
   const liveness = watchWorkers(context, gateway, replicas);
   const sources = { journal, usage, liveness, leaseRequests: leases.requests };

@@ -11,6 +11,7 @@ import { putMember } from '../../src/membership/members.ts';
 import { SecretsAtRest } from '../../src/rotation/secrets-at-rest.ts';
 import { StoreState } from '../../src/store/state.ts';
 import { TestCluster, type TestMember } from '../support/consensus-cluster.ts';
+import { withInbox } from '../support/inbox.ts';
 import { pacedClock } from '../support/paced-clock.ts';
 import { put } from '../support/store-values.ts';
 import { until } from '../support/until.ts';
@@ -76,7 +77,13 @@ class World {
     const clusterKey = this.keys.get(name) ?? ClusterKey.generate();
     const parts = { clock: pacedClock, random: seededRandom(1), log: silentLogger };
     const secrets = new SecretsAtRest(
-      { ...member, ...parts, encryption: state.encryption, keyring: { clusterKey } },
+      {
+        ...member,
+        ...withInbox(member.mesh),
+        ...parts,
+        encryption: state.encryption,
+        keyring: { clusterKey },
+      },
       { takeOver },
     );
     this.secrets.set(name, secrets);

@@ -3,7 +3,7 @@
 import { readdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import t, { type Test } from 'tap';
-import { DISCARD_METHOD } from '../../src/consensus/types.ts';
+import { DISCARD_LOG } from '../../src/consensus/messages.ts';
 import { WitnessKeyring } from '../../src/consensus/witness-boundary/cipher.ts';
 import { put } from '../support/store-values.ts';
 import { until } from '../support/until.ts';
@@ -123,7 +123,7 @@ t.test('witness: a new data key deletes its older log, also if it was away', asy
   await until(async () => (await cluster.witness().oldestStored()).entry !== undefined);
   await world.killWitness();
   let orders = 0;
-  cluster.network.start('w').serve(DISCARD_METHOD, async () => {
+  cluster.network.start('w').serve(DISCARD_LOG.method, async () => {
     orders++;
     throw new Error('it is starting');
   });

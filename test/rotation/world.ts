@@ -18,6 +18,7 @@ import { StoreState } from '../../src/store/state.ts';
 import type { Store } from '../../src/store/types.ts';
 import { TestCluster } from '../support/consensus-cluster.ts';
 import { scratch } from '../support/data-dir.ts';
+import { withInbox } from '../support/inbox.ts';
 import { pacedClock } from '../support/paced-clock.ts';
 import { put } from '../support/store-values.ts';
 import { until } from '../support/until.ts';
@@ -78,7 +79,13 @@ export async function worldOf(t: Test, { keys, level = 4, witness }: WorldOption
     followPhase(member.state, keyring);
     followWitnessKeys(member.state, keyring, (now) => witnessKeys.set(name, now));
     const parts = { clock: pacedClock, random: seededRandom(1), log: silentLogger };
-    const common = { ...member, ...parts, keyring, encryption: member.state.encryption };
+    const common = {
+      ...member,
+      ...withInbox(member.mesh),
+      ...parts,
+      keyring,
+      encryption: member.state.encryption,
+    };
     const secrets = new SecretsAtRest(common, { takeOver: false });
     const transact: Store['transact'] = (...args) => {
       hooks.beforeWrite(name);

@@ -27,6 +27,7 @@ import { createMesh, type MeshNode } from '../../src/mesh/mesh.ts';
 import type { StoreReader } from '../../src/store/types.ts';
 import { startWitnessProcess } from '../../src/witness/process.ts';
 import { CLOSED_PORT, freePort } from '../support/free-port.ts';
+import { withInbox } from '../support/inbox.ts';
 import { createLocalStore } from '../support/local-store.ts';
 
 export const LOOPBACK = '/ip4/127.0.0.1/tcp';
@@ -69,7 +70,7 @@ export async function startCluster(
     levels: () => ({ level: 4, members: new Map() }),
   };
   const cluster = { clusterId, clusterCidr: '10.244.0.0/16', serviceCidr: '10.96.0.0/16' };
-  const parts = { mesh, store, consensus, cluster, clusterId, clock, log };
+  const parts = { ...withInbox(mesh), store, consensus, cluster, clusterId, clock, log };
   mesh.introduce({
     ...UNINTRODUCED,
     check: (peer, claim) => checkClaim(claim, witnessOfPeer(store, peer)),

@@ -11,6 +11,7 @@ import { readAllNodes } from '../../src/membership/members.ts';
 import type { JoinableMesh } from '../../src/mesh/mesh.ts';
 import { ClusterImages } from '../../src/node/agents/cluster-images.ts';
 import { serveUsage } from '../../src/node/serving/cluster-usage.ts';
+import { withInbox } from '../support/inbox.ts';
 import { pacedClock as clock } from '../support/paced-clock.ts';
 import { put } from '../support/store-values.ts';
 import { World } from './support.ts';
@@ -26,7 +27,12 @@ async function setUp(method: string) {
     worker.serve(method, async () => value);
     return ask();
   };
-  const parts = { mesh: world.network.start('a') as JoinableMesh, store: world.store, clock, log };
+  const parts = {
+    ...withInbox(world.network.start('a') as JoinableMesh),
+    store: world.store,
+    clock,
+    log,
+  };
   return { ...parts, random: seededRandom(1), answered };
 }
 
@@ -63,8 +69,8 @@ t.test(
 t.test(
   'answers: a history that is malformed, or of another node, is an error of that worker',
   async (t) => {
-    const { answered, mesh, store } = await setUp('node.history');
-    const members = serveMembers({ mesh, members: () => readAllNodes(store) }, {} as never);
+    const { answered, mesh, inbox, store } = await setUp('node.history');
+    const members = serveMembers({ mesh, inbox, members: () => readAllNodes(store) }, {} as never);
     const question = { kind: 'Node', namespace: '', name: '', top: 'cpu', range: '1h' } as const;
     const ask = () => members.history('w', question);
     const [own] = new NodeHistory('w').answer(0, question);
@@ -85,10 +91,10 @@ t.test(
 );
 
 t.test('answers: a malformed list of images is an error of that worker', async (t) => {
-  const { answered, mesh, store, ...shared } = await setUp('images.list');
+  const { answered, mesh, inbox, store, ...shared } = await setUp('images.list');
   const context = {
     ...OPENED,
-    core: { mesh, store },
+    core: { mesh, inbox, store },
     config: CONFIG,
     paths: dataPaths('/nonexistent'),
     shared,
@@ -103,6 +109,6 @@ t.test('answers: a malformed list of images is an error of that worker', async (
     [{ ...image, tags: 1 }],
     [{ ...image, tags: ['\u001b[2J'] }],
   ]) {
-    t.strictSame(await answered(value, ask), [{ node: 'w', error: 'its answer is malformed' }]);
+    t.match(await answered(value, ask), [{ node: 'w', error: /images.list is malformed/ }]);
   }
 });

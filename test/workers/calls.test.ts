@@ -5,8 +5,9 @@ import { volumeFor } from '../../agents/node/volumes/local/provisioning.ts';
 import type { Client } from '../../src/client/types.ts';
 import { CHAOS_KINDS } from '../../src/features/chaos/kinds/kinds.ts';
 import type { Transition } from '../../src/features/volumes/kinds/transitions.ts';
+import { hasCode } from '../../src/lib/errors.ts';
 import type { Pod } from '../../src/resources/generated/kinds.ts';
-import { CALL_METHOD, type CallAnswer } from '../../src/workers/protocol.ts';
+import { type Call, WORKER_CALL } from '../../src/workers/protocol.ts';
 import { installVolumeDefinition } from '../agents/cluster/volume-definitions/install.ts';
 import {
   advance,
@@ -209,8 +210,11 @@ t.test('calls: a malformed call is answered with 400, and has no effect', async 
   ];
   const before = world.store.revision();
   for (const body of malformed) {
-    const answer = await world.finish(uplink.request(CALL_METHOD, body, { deadlineMs: 30_000 }));
-    t.match(answer as CallAnswer, { status: { code: 400 } }, JSON.stringify(body));
+    const asked = uplink.request(WORKER_CALL, { body: body as Call }).then(
+      (answer) => 'status' in answer && answer.status.code === 400,
+      (error: unknown) => hasCode(error, 'message-invalid'),
+    );
+    t.ok(await world.finish(asked), JSON.stringify(body));
   }
   t.equal(world.store.revision(), before);
 });

@@ -1,6 +1,7 @@
 /** The forms of calls that a replica accepts from an untrusted worker. */
 
 import t from 'tap';
+import type { Call } from '../../src/workers/protocol.ts';
 import { makeCall } from '../../src/workers/replica/calls.ts';
 import { parseCall } from '../../src/workers/replica/parse-call.ts';
 
@@ -17,8 +18,8 @@ const SAMPLES: readonly Sample[] = [
 ];
 const INHERITED_KEYS = ['constructor', '__proto__', 'prototype', 'toString'];
 
-const callOf = ([method, ...args]: Sample) => ({
-  method,
+const callOf = ([method, ...args]: Sample): Call => ({
+  method: method as Call['method'],
   manager: 'test',
   text: JSON.stringify(args),
 });

@@ -7,7 +7,7 @@ import { nodeRoles } from '../../src/membership/node-roles.ts';
 import { withFormerFamily } from '../../src/node/node.ts';
 import { recoverNode } from '../../src/recovery/recover.ts';
 import { keyOf } from '../../src/workers/followed.ts';
-import { GRANT_METHOD } from '../../src/workers/protocol.ts';
+import { GRANT_KEYS } from '../../src/workers/protocol.ts';
 import { type ApiNode, configOf } from '../rotation/api-node.ts';
 import { until } from '../support/until.ts';
 import { post, type RealWorker, realNodes } from './real-nodes.ts';
@@ -75,7 +75,7 @@ t.test('workers: a worker follows the survivor of a recovery, and is promoted th
   await until(() => nodeRoles(core.store).roleOf('two') === 'replica');
   await until(() => conditionOf('two')?.status === 'True');
   const asked = () =>
-    core.mesh.request(replica.core.mesh.self, GRANT_METHOD, null, { deadlineMs: 20_000 });
+    core.mesh.request(replica.core.mesh.self, GRANT_KEYS.method, null, { deadlineMs: 20_000 });
   await until(() =>
     asked().then(
       () => false,

@@ -12,7 +12,7 @@ import { POD_RANGES_PREFIX } from '../../src/membership/pod-ranges.ts';
 import { workerOfNode } from '../../src/membership/worker-records.ts';
 import { deleteWorker, putWorker } from '../../src/membership/workers.ts';
 import { TOKEN_KEY_ID } from '../../src/workers/followed.ts';
-import { type Attendance, PING_METHOD, SESSION_PROTOCOL } from '../../src/workers/protocol.ts';
+import { type Attendance, SESSION_PROTOCOL, WORKER_PING } from '../../src/workers/protocol.ts';
 import { put } from '../support/store-values.ts';
 import { recordOf, World } from './support.ts';
 
@@ -203,7 +203,7 @@ t.test('sessions: a worker behind NAT leaves a home that is too slow to answer',
   const { uplink } = await world.startWorker('w', { isBehindNat: true });
   await world.until(() => uplink.home === 'a');
   world.network.delay('a', 'w', 6000);
-  await t.rejects(world.finish(uplink.request(PING_METHOD, null, { deadlineMs: 100 })));
+  await t.rejects(world.finish(uplink.request(WORKER_PING, { deadlineMs: 100 })));
   await world.until(() => uplink.home === undefined);
   world.network.delay('a', 'w', 0);
   await world.until(() => uplink.home !== undefined);

@@ -26,6 +26,7 @@ import { type Copy, createCopy } from '../../src/workers/worker/copy.ts';
 import { createRemoteClient } from '../../src/workers/worker/remote-client.ts';
 import { Uplink } from '../../src/workers/worker/uplink.ts';
 import { OF_FEATURES } from '../support/features.ts';
+import { withInbox } from '../support/inbox.ts';
 import { applyAtOnce } from '../support/local-store.ts';
 import { MemoryNetwork } from '../support/memory-mesh.ts';
 import { VirtualClock } from '../support/virtual-clock.ts';
@@ -79,7 +80,10 @@ export class World {
     const onDemand = { admitOnDemand() {}, onSilence: () => () => {} };
     const mesh = Object.assign(this.network.start(name), onDemand);
     const gateway = new Gateway({
-      ...{ ...this.#parts, mesh, store: this.store, restrictsNodes },
+      ...this.#parts,
+      ...withInbox(mesh),
+      store: this.store,
+      restrictsNodes,
       clusterId: 'test',
       isCurrent: () => !this.leaderless.has(name),
       mayWorkersServe: () => this.mayWorkersServe,
@@ -107,7 +111,10 @@ export class World {
     const own = { report: { kind: 'running' } as Report };
     const uplink: Uplink = new Uplink({
       clusterId: 'test',
-      ...{ ...this.#parts, mesh, copy, record: { ...recordOf(name), ...(serves && { serves }) } },
+      ...this.#parts,
+      ...withInbox(mesh),
+      copy,
+      record: { ...recordOf(name), ...(serves && { serves }) },
       homes: () => [...this.replicas.keys()],
       isBehindNat: () => isBehindNat,
       report: () => own.report,

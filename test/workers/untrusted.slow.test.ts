@@ -58,12 +58,13 @@ const registered = new Set<string>();
 const reached: { readonly name: string; readonly by: string }[] = [];
 const { serve, handle, subscribe } = RelayedMesh.prototype;
 t.teardown(() => void Object.assign(RelayedMesh.prototype, { serve, handle, subscribe }));
-RelayedMesh.prototype.serve = function (name, handler) {
+RelayedMesh.prototype.serve = function (name, handler, rules) {
   registered.add(name);
-  serve.call(this, name, (body, by, signal) => {
+  const recording: typeof handler = (body, by, signal) => {
     reached.push({ name, by });
     return handler(body, by, signal);
-  });
+  };
+  serve.call(this, name, recording, rules);
 };
 RelayedMesh.prototype.handle = function (name, handler, options) {
   registered.add(name);
@@ -109,7 +110,8 @@ t.test('untrusted: every other method is refused', async (t) => {
   const served = [];
   for (const name of closed) {
     const outcome = await own.request(mesh.self, name, {}, within).then(String, messageOf);
-    if (outcome !== `${name} is not open to workers`) served.push(`${name}: ${outcome}`);
+    const refusals = [`${name} is not open to workers`, `the peer does not serve ${name}`];
+    if (!refusals.includes(outcome)) served.push(`${name}: ${outcome}`);
   }
   t.strictSame([served, closedOnesReached()], [[], []], `${closed.length} names`);
 });

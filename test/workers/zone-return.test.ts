@@ -4,7 +4,7 @@ import t, { type Test } from 'tap';
 import { seededRandom } from '../../src/lib/random.ts';
 import { ZONE_LABEL } from '../../src/membership/members.ts';
 import { keyOf } from '../../src/workers/followed.ts';
-import { STATUS_METHOD } from '../../src/workers/protocol.ts';
+import { WORKER_STATUS } from '../../src/workers/protocol.ts';
 import { returnToZone } from '../../src/workers/worker/zone-return.ts';
 import { put } from '../support/store-values.ts';
 import { recordOf, World } from './support.ts';
@@ -22,7 +22,7 @@ async function setUp(t: Test, nearIsReady = 'True') {
   const asked: string[] = [];
   for (const name of ['far', 'near']) {
     await world.startReplica(name);
-    world.replicas.get(name)?.mesh.serve(STATUS_METHOD, async () => {
+    world.replicas.get(name)?.mesh.serve(WORKER_STATUS.method, async () => {
       asked.push(name);
       return { report: { quorum: !world.leaderless.has(name) } };
     });

@@ -4,9 +4,11 @@
  * whose traffic it routes by outdated rules. Such a node asks the other nodes for the verdict.
  */
 
+import * as v from 'valibot';
+import { declareMessage } from '../../../src/actors/messages/message.ts';
 import type { Evidence } from '../../../src/contracts/node-health.ts';
 import { isOutOfService } from '../../common/node-health.ts';
-import type { Members } from '../common/members.ts';
+import { AGENT_MESSAGE, type Members } from '../common/members.ts';
 import type { NodeAgentContext } from '../common/node-agent.ts';
 import { syncQueue } from '../common/sync-queue.ts';
 
@@ -15,13 +17,20 @@ export type VerdictSources = {
   readonly evidence: Pick<Evidence, 'symptoms' | 'onChange'>;
 };
 
-const METHOD = 'health/is-out-of-service';
 const ASK_MS = 2_000;
 const ASKED_MAX = 4;
 
+/** Asks a node whether the asker is out of service. */
+export const IS_OUT_OF_SERVICE = declareMessage({
+  ...AGENT_MESSAGE,
+  method: 'health/is-out-of-service',
+  answer: v.boolean(),
+  deadlineMs: ASK_MS,
+});
+
 /** Answers the question of other nodes, but only from a current state. */
 export function serveVerdicts({ client }: NodeAgentContext, sources: VerdictSources): void {
-  sources.members.serve(METHOD, async (name) => {
+  sources.members.serve(IS_OUT_OF_SERVICE, async (name) => {
     const isCurrent = sources.members.hasLeader() && !isOutdated(sources);
     return isCurrent && isOutOfService(client.informer('Node').get({ name }));
   });
@@ -40,8 +49,7 @@ export function followOwnVerdict(
   const { signal } = agent;
   const { members, evidence } = sources;
   let isToldOut = false;
-  const ask = (node: string) =>
-    members.request(node, METHOD, { deadlineMs: ASK_MS, signal }).catch(() => false);
+  const ask = (node: string) => members.request(node, IS_OUT_OF_SERVICE, signal).catch(() => false);
   const questions = syncQueue(agent, {
     name: 'own-verdict',
     async run() {

@@ -1,7 +1,10 @@
 /** What node agents may know of the cluster's members and the mesh. It needs no quorum. */
 
+import * as v from 'valibot';
+import type { Message } from '../../../src/actors/messages/message.ts';
 import type { ClusterAddresses } from '../../../src/contracts/cluster-addresses.ts';
 import type { Split } from '../../../src/contracts/split.ts';
+import type { Infer } from '../../../src/lib/schema.ts';
 
 export type Member = {
   /** Its peer id, which is also the key of its signatures. */
@@ -54,6 +57,18 @@ export interface OwnApi {
  */
 export const restAfterNodesMs = (nodes: number): number => Math.min(5000, 5 * nodes);
 
+/** A question of a node agent to the same agent on another node. Spread AGENT_MESSAGE into it. */
+export type AgentMessage<A extends v.GenericSchema = v.GenericSchema> = Message<
+  typeof AGENT_MESSAGE.body,
+  A
+>;
+
+/** A worker's question is sent by its replica, which names the worker in `asker`. */
+export const AGENT_MESSAGE = {
+  senders: ['replica'],
+  body: v.object({ asker: v.optional(v.string()) }),
+} as const;
+
 /** The `follow` methods return the function that stops them. */
 export interface Members {
   /** The member that runs this node. */
@@ -98,14 +113,17 @@ export interface Members {
   readonly split?: Split | undefined;
   /** Undefined on a worker. */
   readonly ownApi?: OwnApi | undefined;
-  /** Answers other nodes' requests for `method`. A later call replaces the handler. */
-  serve(method: string, handler: (from: string, signal: AbortSignal) => Promise<unknown>): void;
+  /** Answers other nodes, whose name `handler` gets. A later call replaces the handler. */
+  serve<A extends v.GenericSchema>(
+    message: AgentMessage<A>,
+    handler: (from: string, signal: AbortSignal) => Promise<Infer<A>>,
+  ): void;
   /** Asks another node's handler. Rejects with peer-unreachable if that is no member. */
-  request(
+  request<A extends v.GenericSchema>(
     nodeName: string,
-    method: string,
-    options: { readonly deadlineMs: number; readonly signal: AbortSignal },
-  ): Promise<unknown>;
+    message: AgentMessage<A>,
+    signal: AbortSignal,
+  ): Promise<Infer<A>>;
   /** Loads this node's key. */
   identity(): Promise<MemberIdentity>;
 }

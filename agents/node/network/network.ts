@@ -3,11 +3,14 @@
  * links, and the Node's condition for refused rules.
  */
 
+import * as v from 'valibot';
+import { declareMessage } from '../../../src/actors/messages/message.ts';
 import type { PodPath } from '../../../src/contracts/pod-paths.ts';
 import { messageOf } from '../../../src/lib/errors.ts';
 import { familyOf } from '../../../src/lib/ip.ts';
 import { FolderWatch } from '../common/folder-watch.ts';
 import type { Members } from '../common/members.ts';
+import { AGENT_MESSAGE } from '../common/members.ts';
 import type { RuleHealth } from '../common/nftables/rule-health.ts';
 import {
   type NodeAgent,
@@ -25,7 +28,6 @@ import { hostLinks } from './links.ts';
 import { createPodNetwork, type PodNetworkAgent, type PodNetworkDeps } from './pod-network.ts';
 import { hostNetwork } from './probes/checks.ts';
 import { Prober, type ProberDeps } from './probes/prober.ts';
-import type { PeerView } from './probes/verdict.ts';
 import { builtInReservations } from './reservations.ts';
 import { NodeRoutes, type RoutesOptions } from './routes.ts';
 import { followSite, type SiteDeps } from './site.ts';
@@ -71,9 +73,19 @@ export interface NetworkAgent extends NodeAgent {
 type Running = NetworkDeps & NodeAgentContext;
 
 const AGENT = { name: 'network', manager: 'skein' };
-export const PROBE_BACK = 'pod-network/probe-back';
-/** The peer's probes take up to 3.5 s. */
-const PROBE_BACK_DEADLINE_MS = 10_000;
+
+/** Makes a node probe the asker, and some other nodes. The answer is a `PeerView`. */
+export const PROBE_BACK = declareMessage({
+  ...AGENT_MESSAGE,
+  method: 'pod-network/probe-back',
+  answer: v.object({
+    reachesTunnel: v.boolean(),
+    reachesAddress: v.boolean(),
+    reachedNodes: v.array(v.string()),
+  }),
+  // The peer's probes take up to 3.5 s.
+  deadlineMs: 10_000,
+});
 
 /** The network agent of this node. Its start publishes the host ports of the pods that it finds. */
 export function createNetworkAgent(deps: NetworkDeps, options: NetworkOptions): NetworkAgent {
@@ -161,11 +173,7 @@ function startProber(running: Running, options: NetworkOptions): Prober {
       hasOwnCni: () => hasOwnCni(options.confDir),
       isMetered: (node) => members.isMetered(node),
       apiPortOf: (node) => members.get(node)?.apiPort,
-      ask: (node, signal) =>
-        members.request(node, PROBE_BACK, {
-          deadlineMs: PROBE_BACK_DEADLINE_MS,
-          signal,
-        }) as Promise<PeerView>,
+      ask: (node, signal) => members.request(node, PROBE_BACK, signal),
     },
     { ...options, families: options.clusterCidrs.map(familyOf) },
   );

@@ -4,13 +4,14 @@
  */
 
 import type { Entry, LogIndex, NodeId, ProposeOutcome, RaftStatus } from '../../../raft/types.ts';
+import type { Inbox } from '../../actors/messages/inbox.ts';
 import type { Clock } from '../../lib/clock.ts';
 import { messageOf, SkeinError } from '../../lib/errors.ts';
 import type { Logger } from '../../lib/logger.ts';
 import type { Mesh, MeshStream } from '../../mesh/types.ts';
 import type { StateMachine, Submission, SubmitOptions } from '../types.ts';
 import { type Attempt, type Outcome, type Placement, refused, unknown } from './attempt.ts';
-import { PROPOSE_METHOD, serveRequest } from './by-request.ts';
+import { PROPOSE, serveRequest } from './by-request.ts';
 import { Forwarder } from './forwarder.ts';
 import { Placements } from './placements.ts';
 import { RoutedProposal, type Router } from './router.ts';
@@ -26,6 +27,7 @@ export type ProposalsOptions = {
 
 export type ProposalsComponents = Pick<Host, 'onServing' | 'hurry'> & {
   readonly mesh: Mesh;
+  readonly inbox: Inbox;
   readonly clock: Clock;
   readonly logger: Logger;
   readonly leadership: Router['leadership'];
@@ -70,9 +72,9 @@ export class Proposals {
   }
 
   start(): void {
-    const { mesh, leadership, admit } = this.#components;
+    const { mesh, inbox, leadership, admit } = this.#components;
     mesh.handle(PROPOSALS_PROTOCOL, (stream) => this.#serve(stream));
-    mesh.serve(PROPOSE_METHOD, async (body, from) => {
+    inbox.serve(PROPOSE, (body, from) => {
       admit(from);
       if (leadership.leader === mesh.self) return serveRequest(this.#host, body, from);
       throw new SkeinError('not-leader', 'this node does not lead', { retryable: true });

@@ -34,7 +34,7 @@ export function decodeGroup(frame: Uint8Array): NumberedGroup {
 }
 
 /** Throws config-invalid unless the two values, which a peer has sent, make a group. */
-export function validGroup(deadlineMs: unknown, items: unknown): Group {
+function validGroup(deadlineMs: unknown, items: unknown): Group {
   const isValid =
     typeof deadlineMs === 'number' &&
     deadlineMs > 0 &&

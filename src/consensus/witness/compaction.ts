@@ -6,14 +6,15 @@
  */
 
 import type { Entry, LogIndex, SnapshotMeta } from '../../../raft/types.ts';
+import { askPeer } from '../../actors/messages/message.ts';
 import { backoffMs } from '../../lib/backoff.ts';
 import type { Timer } from '../../lib/clock.ts';
 import { messageOf } from '../../lib/errors.ts';
+import { DISCARD_LOG, SEND_SNAPSHOT } from '../messages.ts';
 import type { SnapshotterOptions } from '../snapshot/snapshotter.ts';
 import { thresholdOf } from '../snapshot/threshold.ts';
-import { type KeeperComponents, SNAPSHOT_METHOD, type SnapshotKeeper } from '../snapshot-parts.ts';
+import type { KeeperComponents, SnapshotKeeper } from '../snapshot-parts.ts';
 import { type OldestStored, storedUpTo } from '../storage.ts';
-import { DISCARD_METHOD } from '../types.ts';
 import { decodeWrapped } from '../witness-boundary/entry-format.ts';
 
 /**
@@ -22,7 +23,6 @@ import { decodeWrapped } from '../witness-boundary/entry-format.ts';
  * witness with a full disk would repeat that without end.
  */
 const ASK_AGAIN = { initialMs: 2_000, maxMs: 300_000 };
-const ASK_DEADLINE_MS = 2_000;
 
 /** Notices that consecutive entries or snapshots have different keys. */
 export class KeyChanges {
@@ -72,7 +72,7 @@ export class WitnessCompaction implements SnapshotKeeper {
     this.#components = components;
     this.#last = last;
     this.#options = options;
-    components.mesh.serve(DISCARD_METHOD, (index) => this.#serveDiscard(index));
+    components.inbox.serve(DISCARD_LOG, (index) => this.#serveDiscard(index));
   }
 
   begin(retained: readonly Entry[]): void {
@@ -133,9 +133,9 @@ export class WitnessCompaction implements SnapshotKeeper {
     await this.#work;
   }
 
-  async #serveDiscard(index: unknown): Promise<OldestStored> {
+  async #serveDiscard(index: number): Promise<OldestStored> {
     const oldest = await this.#components.storage.oldest();
-    const isNews = typeof index === 'number' && index > (this.#purgeUpTo ?? 0);
+    const isNews = index > (this.#purgeUpTo ?? 0);
     if (isNews && storedUpTo(oldest, index) !== undefined) {
       this.#discardAt = index;
       this.#reconsider();
@@ -164,7 +164,7 @@ export class WitnessCompaction implements SnapshotKeeper {
       this.#reconsider();
     });
     if (!canAsk) return;
-    mesh.request(leader, SNAPSHOT_METHOD, index, { deadlineMs: ASK_DEADLINE_MS }).catch((error) => {
+    askPeer(mesh, SEND_SNAPSHOT, { peer: leader, body: index }).catch((error) => {
       logger.debug({ leader, reason: messageOf(error) }, 'no answer to a request for a snapshot');
     });
   }

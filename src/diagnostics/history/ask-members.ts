@@ -1,10 +1,20 @@
 /** Asks any node, this one included, for its history or its actors. */
 
+import * as v from 'valibot';
+import type { Inbox } from '../../actors/messages/inbox.ts';
+import {
+  anyRecord,
+  askPeer,
+  declareMessage,
+  NO_BODY,
+  UNCHECKED,
+} from '../../actors/messages/message.ts';
 import { failure } from '../../api/status.ts';
 import type { ActorTree } from '../../contracts/views.ts';
 import { hasCode, messageOf } from '../../lib/errors.ts';
 import type { Mesh } from '../../mesh/types.ts';
 import { type HistoryQuestion, isAnswerOf, type WeighedSeries } from './node-history.ts';
+import { NODE_METRICS } from './track.ts';
 
 export type LocalAnswers = {
   history(question: HistoryQuestion): readonly WeighedSeries[];
@@ -21,30 +31,49 @@ export type Members = {
 export type MemberList = () => readonly { readonly node: string; readonly peer: string }[];
 
 type Components = {
-  readonly mesh: Pick<Mesh, 'self' | 'serve' | 'request'>;
+  readonly mesh: Pick<Mesh, 'self' | 'request'>;
+  readonly inbox: Inbox;
   readonly members: MemberList;
 };
 
-const HISTORY = 'node.history';
-const ACTORS = 'node.actors';
-const ASK_DEADLINE_MS = 3000;
+const DEADLINE_MS = 3000;
+
+/** Returns a node's usage history. Check the answer with `isAnswerOf`, which needs the question. */
+export const USAGE_HISTORY = declareMessage({
+  method: 'node.history',
+  senders: ['replica'],
+  body: v.object({
+    kind: v.picklist(['Node', 'Pod']),
+    namespace: v.string(),
+    name: v.string(),
+    top: v.picklist(NODE_METRICS),
+    range: v.picklist(['1h', '6h']),
+  }),
+  answer: UNCHECKED,
+  deadlineMs: DEADLINE_MS,
+});
+
+export const ACTOR_TREE = declareMessage({
+  method: 'node.actors',
+  senders: ['replica'],
+  body: NO_BODY,
+  answer: anyRecord<ActorTree>(),
+  deadlineMs: DEADLINE_MS,
+});
 
 /** Starts answering other nodes, and returns the client for their answers. */
-export function serveMembers({ mesh, members }: Components, local: LocalAnswers): Members {
-  const answers = {
-    [HISTORY]: async (question: unknown) => local.history(question as HistoryQuestion),
-    [ACTORS]: async () => local.actors(),
-  };
-  for (const [method, answer] of Object.entries(answers)) mesh.serve(method, answer);
+export function serveMembers({ mesh, inbox, members }: Components, local: LocalAnswers): Members {
+  inbox.serve(USAGE_HISTORY, (question) => local.history(question));
+  inbox.serve(ACTOR_TREE, () => local.actors());
 
-  async function ask(node: string, method: keyof typeof answers, body: object): Promise<unknown> {
+  async function ask<T>(node: string, here: () => T, at: (peer: string) => Promise<T>): Promise<T> {
     const peer = members().find((member) => member.node === node)?.peer;
     if (peer === undefined) {
       throw failure(404, 'NotFound', `no member of the cluster is called ${node}`);
     }
-    if (peer === mesh.self) return answers[method](body);
+    if (peer === mesh.self) return here();
     try {
-      return await mesh.request(peer, method, body, { deadlineMs: ASK_DEADLINE_MS });
+      return await at(peer);
     } catch (error) {
       const problem = hasCode(error, 'remote-failed')
         ? 'cannot answer this; upgrade it if it runs an older release'
@@ -56,10 +85,19 @@ export function serveMembers({ mesh, members }: Components, local: LocalAnswers)
   return {
     names: () => members().map(({ node }) => node),
     async history(node, question) {
-      const series = await ask(node, HISTORY, question);
+      const series = await ask<unknown>(
+        node,
+        () => local.history(question),
+        (peer) => askPeer(mesh, USAGE_HISTORY, { peer, body: question }),
+      );
       if (isAnswerOf(node, question, series)) return series;
       throw failure(503, 'ServiceUnavailable', `node ${node} gave a malformed answer`);
     },
-    actors: async (node) => (await ask(node, ACTORS, {})) as ActorTree,
+    actors: (node) =>
+      ask(
+        node,
+        () => local.actors(),
+        (peer) => askPeer(mesh, ACTOR_TREE, { peer }),
+      ),
   };
 }

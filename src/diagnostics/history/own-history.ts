@@ -1,6 +1,7 @@
 /** The diagnostics that every node has, a worker too: its usage history and its actors. */
 
 import type { ContainerRuntime } from '../../../agents/node/pods/ports.ts';
+import type { Inbox } from '../../actors/messages/inbox.ts';
 import type { ActorTree } from '../../contracts/views.ts';
 import type { Clock } from '../../lib/clock.ts';
 import type { Logger } from '../../lib/logger.ts';
@@ -11,7 +12,8 @@ import { NodeHistory } from './node-history.ts';
 import { startSampler } from './sampler.ts';
 
 export type OwnHistoryComponents = {
-  readonly mesh: Pick<Mesh, 'self' | 'serve' | 'request'>;
+  readonly mesh: Pick<Mesh, 'self' | 'request'>;
+  readonly inbox: Inbox;
   readonly members: MemberList;
   readonly actors: { tree(): ActorTree };
   readonly runtime: Pick<ContainerRuntime, 'list' | 'inspect'>;

@@ -1,22 +1,24 @@
 /** The journal of a node, which it shares with the others over the mesh. */
 
+import * as v from 'valibot';
+import type { Inbox } from '../../actors/messages/inbox.ts';
+import { askPeer, declareMessage, UNCHECKED } from '../../actors/messages/message.ts';
 import type { JournalEntry } from '../../contracts/diagnostics.ts';
 import { DETAILS_MAX, type Journal, type JournalFilter } from '../../contracts/journal.ts';
 import type { Clock, Timer } from '../../lib/clock.ts';
 import type { Random } from '../../lib/random.ts';
+import type { Infer } from '../../lib/schema.ts';
 import type { Mesh, PeerEvent, PeerId } from '../../mesh/types.ts';
 import { ENTRIES_MAX, JournalRing, TOPICS, type Topic } from './ring.ts';
 
 type Components = {
-  readonly mesh: Pick<Mesh, 'serve' | 'request' | 'peers' | 'onPeer'>;
+  readonly mesh: Pick<Mesh, 'request' | 'peers' | 'onPeer'>;
+  readonly inbox: Inbox;
   readonly clock: Clock;
   readonly random: Random;
 };
 
-const APPEND_METHOD = 'journal.append';
-const FETCH_METHOD = 'journal.fetch';
 const BATCH_MS = 200;
-const DEADLINE_MS = 2000;
 /**
  * A catch-up fetches entries from this long before the gap began. A link fails some time before the
  * failure is noticed, and the members' clocks differ.
@@ -25,6 +27,43 @@ const OVERLAP_MS = 60_000;
 /** Together with DETAILS_MAX, these two limits let a whole topic fit into one frame of the mesh. */
 const TEXT_CHARS_MAX = 400;
 const DETAIL_CHARS_MAX = 160;
+
+const ENTRIES = v.array(
+  v.object({
+    id: v.string(),
+    time: v.string(),
+    /** A later release may have more topics. The ring ignores their entries. */
+    topic: v.custom<Topic>((topic) => typeof topic === 'string'),
+    subject: v.object({
+      apiVersion: v.string(),
+      kind: v.string(),
+      namespace: v.optional(v.string()),
+      name: v.string(),
+      uid: v.optional(v.string()),
+    }),
+    text: v.string(),
+    details: v.optional(v.array(v.string())),
+  }),
+);
+
+/** Carries the sender's new entries of one topic. */
+export const APPEND_ENTRIES = declareMessage({
+  method: 'journal.append',
+  senders: ['replica'],
+  body: ENTRIES,
+  answer: UNCHECKED,
+  deadlineMs: 2000,
+  bytesMax: 16 * 1024 * 1024,
+});
+
+/** Returns the entries of a topic from the time `since` on, which is ISO 8601 or empty. */
+export const FETCH_ENTRIES = declareMessage({
+  method: 'journal.fetch',
+  senders: ['replica'],
+  body: v.object({ topic: ENTRIES.item.entries.topic, since: v.string() }),
+  answer: ENTRIES,
+  deadlineMs: 2000,
+});
 
 /** Sends its own entries to all peers, and fetches what it missed from a peer that connects. */
 export class SharedJournal implements Journal {
@@ -45,15 +84,12 @@ export class SharedJournal implements Journal {
   #hasPast = false;
 
   constructor(components: Components) {
-    const { mesh, clock, random } = components;
+    const { mesh, inbox, clock, random } = components;
     this.#components = components;
     this.#startedMs = clock.nowMs();
     this.#idPrefix = Math.floor(random.float() * 2 ** 48).toString(36);
-    mesh.serve(APPEND_METHOD, async (entries) => void this.#accept(entries));
-    mesh.serve(FETCH_METHOD, async (body) => {
-      const { topic, since } = body as { topic: Topic; since: string };
-      return this.#ring.since(topic, since);
-    });
+    inbox.serve(APPEND_ENTRIES, (entries) => this.#accept(entries));
+    inbox.serve(FETCH_ENTRIES, ({ topic, since }) => this.#ring.since(topic, since));
     this.#forgetPeers = mesh.onPeer((event) => this.#onPeer(event));
     for (const peer of this.#connected()) this.#onPeer({ kind: 'connected', peer });
   }
@@ -99,16 +135,14 @@ export class SharedJournal implements Journal {
       for (const entries of this.#unsent.values()) {
         // Errors are ignored. A peer without a journal refuses the request, and a peer that has
         // lost its link fetches the entries later.
-        mesh.request(peer, APPEND_METHOD, entries, { deadlineMs: DEADLINE_MS }).catch(() => {});
+        askPeer(mesh, APPEND_ENTRIES, { peer, body: entries }).catch(() => {});
       }
     }
     this.#unsent.clear();
   }
 
-  #accept(body: unknown): readonly JournalEntry[] {
-    const entries = Array.isArray(body) ? body.filter(isEntry) : [];
-    for (const entry of entries) this.#ring.add(entry);
-    return entries;
+  #accept(entries: Infer<typeof ENTRIES>): void {
+    for (const entry of entries) this.#ring.add(entry as JournalEntry);
   }
 
   #onPeer({ kind, peer }: PeerEvent): void {
@@ -137,27 +171,18 @@ export class SharedJournal implements Journal {
   async #fetch(peer: PeerId): Promise<void> {
     const missedFromMs = this.#lostAtMs.get(peer) ?? this.#startedMs;
     const since = this.#hasPast ? new Date(missedFromMs - OVERLAP_MS).toISOString() : '';
-    const options = { deadlineMs: DEADLINE_MS, signal: this.#stopped.signal };
+    const to = { peer, signal: this.#stopped.signal };
     let hasPast = false;
     for (const topic of TOPICS) {
-      const body = await this.#components.mesh.request(
-        peer,
-        FETCH_METHOD,
-        { topic, since },
-        options,
-      );
-      const [oldest] = this.#accept(body);
+      const body = { topic, since };
+      const entries = await askPeer(this.#components.mesh, FETCH_ENTRIES, { ...to, body });
+      this.#accept(entries);
+      const [oldest] = entries;
       hasPast ||= oldest !== undefined && Date.parse(oldest.time) < this.#startedMs;
     }
     this.#hasPast ||= hasPast;
     this.#lostAtMs.delete(peer);
   }
-}
-
-function isEntry(value: Partial<JournalEntry> | null): value is JournalEntry {
-  return [value?.id, value?.time, value?.text, value?.subject?.name].every(
-    (field) => typeof field === 'string',
-  );
 }
 
 function cut(text: string, charsMax: number): string {

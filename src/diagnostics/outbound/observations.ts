@@ -1,17 +1,11 @@
 /** Asks the nodes for the state of their proxies, while a question of `skein why` is answered. */
 
 import { isDeepStrictEqual } from 'node:util';
-import * as v from 'valibot';
+import { askPeer } from '../../actors/messages/message.ts';
 import type { Clock } from '../../lib/clock.ts';
 import type { Mesh } from '../../mesh/types.ts';
 import type { Pace, TrafficNode } from '../traffic/observations.ts';
-import {
-  PROXY_METHOD,
-  PROXY_PROBE_MS,
-  PROXY_REASONS,
-  type ProbeFailure,
-  type ProxyAnswer,
-} from './protocol.ts';
+import { PROBE_PROXIES, type ProbeFailure, type ProxyAnswer } from './protocol.ts';
 
 /** A node's probe of the proxy `proxy`, which is given as host:port. */
 export type ProxyProbe = {
@@ -57,23 +51,7 @@ type Known = {
 
 /** A survey asks all replicas and this many workers; a question as many suspects again. */
 const WORKERS_MAX = 32;
-const PROBE_DEADLINE_MS = PROXY_PROBE_MS + 2000;
 const NO_PROXY: ProxyAnswer = { working: [], failures: [] };
-
-const line = (lengthMax: number) =>
-  v.pipe(
-    v.string(),
-    v.nonEmpty(),
-    v.transform((text) => text.slice(0, lengthMax).replace(/\p{Cc}/gu, ' ')),
-  );
-/** A worker's answer is not trusted. */
-const ANSWER = v.object({
-  working: v.pipe(v.array(line(260)), v.maxLength(2)),
-  failures: v.pipe(
-    v.array(v.object({ proxy: line(260), reason: v.picklist(PROXY_REASONS), message: line(400) })),
-    v.maxLength(2),
-  ),
-});
 
 /** Create one for each replica. It has no timer: nodes are asked only during a question. */
 export class ProxyObservations {
@@ -140,9 +118,7 @@ export class ProxyObservations {
       clock.monotonicMs() - atMs >= ageMsMax(node, pace, isSuspect || hasFailed);
     if (last !== undefined && (last.ended === undefined || !isDue(last.ended))) return last.answer;
     const known: Known = {
-      answer: mesh
-        .request(node.peer, PROXY_METHOD, {}, { deadlineMs: PROBE_DEADLINE_MS })
-        .then((answer): ProxyAnswer => v.parse(ANSWER, answer))
+      answer: askPeer(mesh, PROBE_PROXIES, { peer: node.peer })
         // A silent node has a problem of its own, and one of release 0.5.0 lacks the method.
         .catch(() => NO_PROXY)
         .then((answer) => {

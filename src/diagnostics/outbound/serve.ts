@@ -1,14 +1,14 @@
 /** A node's answers about its own proxy. The code of the probe loads at the first probe. */
 
+import type { Inbox } from '../../actors/messages/inbox.ts';
 import { proxySettings } from '../../lib/outbound/routes.ts';
-import type { Mesh } from '../../mesh/types.ts';
-import { PROXY_METHOD, type ProxyAnswer } from './protocol.ts';
+import { PROBE_PROXIES, type ProxyAnswer } from './protocol.ts';
 
-/** Starts answering. The mesh admits only replicas to the method. */
-export function serveProxyProbes(mesh: Pick<Mesh, 'serve'>): void {
+/** Starts answering. */
+export function serveProxyProbes(inbox: Inbox): void {
   /** Questions that arrive during a probe share it. */
   let running: Promise<ProxyAnswer> | undefined;
-  mesh.serve(PROXY_METHOD, async (): Promise<ProxyAnswer> => {
+  inbox.serve(PROBE_PROXIES, () => {
     if (!hasProxy()) return { working: [], failures: [] };
     running ??= import('./probe.ts')
       .then(({ probeProxies }) => probeProxies(proxySettings()))

@@ -1,7 +1,9 @@
 /** The members of the overview: the node's own report, their Node objects, and their lag. */
 
+import { askPeer } from '../../actors/messages/message.ts';
 import type { Client } from '../../client/types.ts';
-import { type ConsensusStatus, STATUS_METHOD } from '../../consensus/types.ts';
+import { MEMBER_STATUS } from '../../consensus/messages.ts';
+import type { ConsensusStatus } from '../../consensus/types.ts';
 import type { Member } from '../../contracts/diagnostics.ts';
 import type { NodeStatusReport } from '../../control/types.ts';
 import type { Mesh } from '../../mesh/types.ts';
@@ -52,6 +54,6 @@ async function leaderProgress(
 ): Promise<Progress | undefined> {
   if (!quorum || leader === undefined) return undefined;
   if (leader.peer === peer) return consensus.status();
-  const asked = mesh.request(leader.peer, STATUS_METHOD, {}, { deadlineMs: LEADER_DEADLINE_MS });
-  return (asked as Promise<Progress>).catch(() => undefined);
+  const asked = askPeer(mesh, MEMBER_STATUS, { peer: leader.peer, deadlineMs: LEADER_DEADLINE_MS });
+  return asked.catch(() => undefined);
 }

@@ -1,11 +1,12 @@
 /** Asks nodes for their paths, and joins the answers to a report. A worker's answer may hold anything. */
 
+import { askPeer } from '../../actors/messages/message.ts';
 import type { MeshPath, NodePath, PathsReport } from '../../contracts/paths.ts';
 import type { PodPath } from '../../contracts/pod-paths.ts';
 import type { NodeStatusReport } from '../../control/types.ts';
 import { hasCode, messageOf, SkeinError } from '../../lib/errors.ts';
 import type { Mesh, PeerId } from '../../mesh/types.ts';
-import { PATHS_METHOD } from './own-paths.ts';
+import { OWN_PATHS } from './own-paths.ts';
 
 export type PathSources = {
   readonly mesh: Pick<Mesh, 'request'>;
@@ -18,8 +19,6 @@ type Names = ReadonlyMap<PeerId, string>;
 
 /** The pairs of more nodes than this are too many to read. */
 const NODES_MAX = 20;
-/** Leaves time for the node, which waits 2 s for the ping of a link that has just died. */
-const ASK_DEADLINE_MS = 4000;
 const TEXT_LENGTH_MAX = 300;
 const POD_TRANSPORTS: readonly PodPath['transport'][] = ['vxlan', 'routed', 'wireguard', 'none'];
 
@@ -50,7 +49,7 @@ async function ask({ mesh }: PathSources, member: Asked, names: Names): Promise<
   const { node, peer, connected } = member;
   if (!connected) return { paths: [], warnings: [`node ${node} is not connected`] };
   try {
-    const answer = await mesh.request(peer, PATHS_METHOD, null, { deadlineMs: ASK_DEADLINE_MS });
+    const answer = await askPeer(mesh, OWN_PATHS, { peer });
     return { paths: pathsIn((answer ?? {}) as Fields, node, names), warnings: [] };
   } catch (error) {
     const problem = hasCode(error, 'remote-failed')

@@ -1,11 +1,14 @@
 /** A node's own paths, measured when another node or a command asks for them. */
 
+import type { Inbox } from '../../actors/messages/inbox.ts';
+import { declareMessage, NO_BODY, UNCHECKED } from '../../actors/messages/message.ts';
 import type { PodPath } from '../../contracts/pod-paths.ts';
 import type { PathMesh, PeerPath } from '../../mesh/paths.ts';
 import type { Mesh, PeerId } from '../../mesh/types.ts';
 
 export type OwnPathsComponents = {
-  readonly mesh: Pick<Mesh, 'serve' | 'peers'> & Pick<PathMesh, 'measurePaths'>;
+  readonly mesh: Pick<Mesh, 'peers'> & Pick<PathMesh, 'measurePaths'>;
+  readonly inbox: Inbox;
   readonly podPaths: () => Promise<readonly PodPath[]>;
 };
 
@@ -16,17 +19,25 @@ export type OwnPaths = {
   readonly pods: readonly PodPath[];
 };
 
-export const PATHS_METHOD = 'node.paths';
+/** Returns a node's `OwnPaths`. gather.ts reads the answer, and leaves out its malformed parts. */
+export const OWN_PATHS = declareMessage({
+  method: 'node.paths',
+  senders: ['replica'],
+  body: NO_BODY,
+  answer: UNCHECKED,
+  // Leaves time for the node, which waits 2 s for the ping of a link that has just died.
+  deadlineMs: 4000,
+});
 
-/** Starts answering PATHS_METHOD. Questions that overlap share one measurement. */
-export function serveOwnPaths({ mesh, podPaths }: OwnPathsComponents): void {
+/** Starts answering OWN_PATHS. Questions that overlap share one measurement. */
+export function serveOwnPaths({ mesh, inbox, podPaths }: OwnPathsComponents): void {
   let measuring: Promise<OwnPaths> | undefined;
   const measure = async (): Promise<OwnPaths> => {
     const [links, pods] = await Promise.all([mesh.measurePaths(), podPaths()]);
     const unlinked = mesh.peers().flatMap(({ peer, connected }) => (connected ? [] : peer));
     return { mesh: links, unlinked, pods };
   };
-  mesh.serve(PATHS_METHOD, () => {
+  inbox.serve(OWN_PATHS, () => {
     measuring ??= measure().finally(() => {
       measuring = undefined;
     });

@@ -4,18 +4,16 @@
  */
 
 import { crc32 } from 'node:zlib';
+import { askPeer } from '../../actors/messages/message.ts';
 import type { Clock } from '../../lib/clock.ts';
-import { parseCidr } from '../../lib/ip.ts';
 import type { Mesh } from '../../mesh/types.ts';
 import {
-  HOST_METHOD,
   type Host,
-  OUTCOMES,
   type Outcome,
-  PROBE_METHOD,
-  PROBE_MS,
   PROBES_MAX,
   type Probe,
+  TRAFFIC_HOST,
+  TRAFFIC_PROBES,
 } from './protocol.ts';
 
 export type TrafficNode = {
@@ -93,12 +91,10 @@ export const UNOBSERVED: Traffic = {
 /** The most nodes that are asked at a time. */
 export const NODES_MAX = 64;
 const HOPS_KEPT_MAX = 16_384;
-const CIDRS_MAX = 1024;
 /** A question starts no further batch of probes after this time. */
 const BATCHES_MS_MAX = 10_000;
 /** The most rounds of probing for one question. Each pass over the objects may find new hops. */
 const PASSES_MAX = 3;
-const ASK_DEADLINE_MS = 2000;
 /**
  * How long a survey waits for the repeated probe of a path that has just failed. A repaired path
  * answers within this time, and a path that still fails must not delay every survey.
@@ -201,6 +197,7 @@ export class Observations {
   }
 
   async #renewHosts(names: ReadonlySet<string>, { pace, nodes }: Round): Promise<void> {
+    const { mesh } = this.#components;
     const due = [...names].flatMap((name) => {
       const node = nodes.get(name);
       const known = this.#hosts.get(name) ?? { atMs: -Infinity };
@@ -219,8 +216,8 @@ export class Observations {
       .sort((a, b) => rank(a.node) - rank(b.node) || byAge(a.known, b.known))
       .slice(0, NODES_MAX);
     for (const { known, node } of asked) {
-      known.pending ??= this.#ask(node, HOST_METHOD, null).then((answer) =>
-        this.#record(known, hostIn(answer)),
+      known.pending ??= this.#ask(node, (peer) => askPeer(mesh, TRAFFIC_HOST, { peer })).then(
+        (host) => this.#record(known, host),
       );
     }
     await Promise.all(asked.map(({ known }) => known.pending));
@@ -302,11 +299,12 @@ export class Observations {
   }
 
   #send(node: TrafficNode | undefined, batch: readonly KnownHop[]): void {
-    const probes = batch.map(({ hop: { kind, address, port } }) => ({ kind, address, port }));
-    const pending = this.#ask(node, PROBE_METHOD, probes).then((answer) => {
-      const outcomes: readonly unknown[] = Array.isArray(answer) ? answer : [];
+    const { mesh } = this.#components;
+    const body = batch.map(({ hop: { kind, address, port } }) => ({ kind, address, port }));
+    const probe = (peer: string) => askPeer(mesh, TRAFFIC_PROBES, { peer, body });
+    const pending = this.#ask(node, probe).then((outcomes) => {
       for (const [index, known] of batch.entries()) {
-        const outcome = OUTCOMES.find((one) => one === outcomes[index]);
+        const outcome = outcomes?.[index] ?? undefined;
         // Keep a recent failure if there is no new outcome: one lost answer must not end an outage.
         if (outcome === undefined && this.#hasJustFailed(known)) known.pending = undefined;
         else this.#record(known, outcome);
@@ -316,12 +314,11 @@ export class Observations {
   }
 
   /** Undefined from a node that is down, or runs a release without probes. */
-  async #ask(node: TrafficNode | undefined, method: string, body: unknown): Promise<unknown> {
-    if (!node?.isConnected) return undefined;
-    const deadlineMs = ASK_DEADLINE_MS + (method === PROBE_METHOD ? PROBE_MS : 0);
-    return this.#components.mesh
-      .request(node.peer, method, body, { deadlineMs })
-      .catch(() => undefined);
+  async #ask<T>(
+    node: TrafficNode | undefined,
+    send: (peer: string) => Promise<T>,
+  ): Promise<T | undefined> {
+    return node?.isConnected ? send(node.peer).catch(() => undefined) : undefined;
   }
 
   #hasJustFailed(known: KnownHop): boolean {
@@ -338,11 +335,3 @@ export class Observations {
 }
 
 const byAge = (a: Known<unknown>, b: Known<unknown>): number => a.atMs - b.atMs || 0;
-
-/** Validates a Host. A worker's answer cannot be trusted to have the right shape. */
-function hostIn(answer: unknown): Host | undefined {
-  const { cidrs, generation } = (answer ?? {}) as Record<string, unknown>;
-  if (!Array.isArray(cidrs) || typeof generation !== 'number') return undefined;
-  const isCidr = (one: unknown) => typeof one === 'string' && parseCidr(one) !== undefined;
-  return { cidrs: cidrs.slice(0, CIDRS_MAX).filter(isCidr), generation };
-}

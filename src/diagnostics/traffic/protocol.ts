@@ -1,7 +1,11 @@
 /** What a replica asks of a node to test the path of clients. */
 
+import * as v from 'valibot';
+import { declareMessage, NO_BODY } from '../../actors/messages/message.ts';
 import type { ClusterAddresses } from '../../contracts/cluster-addresses.ts';
 import type { Clock } from '../../lib/clock.ts';
+import { parseCidr } from '../../lib/ip.ts';
+import { count, listOf } from '../../lib/schema.ts';
 
 export type Probe = {
   /**
@@ -17,7 +21,7 @@ export type Probe = {
   readonly port: number;
 };
 
-export const OUTCOMES = ['open', 'refused', 'unreachable', 'timeout'] as const;
+const OUTCOMES = ['open', 'refused', 'unreachable', 'timeout'] as const;
 export type Outcome = (typeof OUTCOMES)[number];
 
 export type Host = {
@@ -32,10 +36,6 @@ export type ProberComponents = {
   readonly clusterAddresses: () => ClusterAddresses;
 };
 
-/** Answers with a Host. */
-export const HOST_METHOD = 'node.traffic-host';
-/** Takes Probes, and answers each with an Outcome, or with null if it was not made. */
-export const PROBE_METHOD = 'node.traffic-probes';
 /**
  * A probe fails if nothing has accepted it for this long. That is longer than a virtual address
  * takes to move to another node.
@@ -43,3 +43,41 @@ export const PROBE_METHOD = 'node.traffic-probes';
 export const PROBE_MS = 4000;
 /** The most probes that one node runs at a time. */
 export const PROBES_MAX = 256;
+
+const CIDRS_MAX = 1024;
+const ASK_DEADLINE_MS = 2000;
+
+/** A worker's answer is not trusted, so whatever is no CIDR is left out. */
+const CIDRS = v.pipe(
+  v.array(v.unknown()),
+  v.transform((all) =>
+    all
+      .slice(0, CIDRS_MAX)
+      .filter((one): one is string => typeof one === 'string' && parseCidr(one) !== undefined),
+  ),
+);
+
+/** Returns a node's Host. */
+export const TRAFFIC_HOST = declareMessage({
+  method: 'node.traffic-host',
+  senders: ['replica'],
+  body: NO_BODY,
+  answer: v.object({ cidrs: CIDRS, generation: v.number() }),
+  deadlineMs: ASK_DEADLINE_MS,
+});
+
+/** Takes Probes, and answers each with an Outcome, or with null if it was not made. */
+export const TRAFFIC_PROBES = declareMessage({
+  method: 'node.traffic-probes',
+  senders: ['replica'],
+  body: listOf(
+    v.object({
+      kind: v.picklist(['port', 'entry', 'input', 'forward', 'resolver']),
+      address: v.string(),
+      port: count,
+    }),
+    PROBES_MAX,
+  ),
+  answer: listOf(v.fallback(v.nullable(v.picklist(OUTCOMES)), null), PROBES_MAX),
+  deadlineMs: ASK_DEADLINE_MS + PROBE_MS,
+});

@@ -1,16 +1,16 @@
 /** The only part of the probes that a node loads at its start. */
 
-import type { Mesh } from '../../mesh/types.ts';
+import type { Inbox } from '../../actors/messages/inbox.ts';
 import type { Prober } from './prober.ts';
-import { HOST_METHOD, PROBE_METHOD, type Probe, type ProberComponents } from './protocol.ts';
+import { type ProberComponents, TRAFFIC_HOST, TRAFFIC_PROBES } from './protocol.ts';
 
-/** Starts answering. The mesh admits only replicas to these methods. The code loads at the first call. */
-export function serveProbes(mesh: Pick<Mesh, 'serve'>, components: ProberComponents): void {
+/** Starts answering. The code loads at the first call. */
+export function serveProbes(inbox: Inbox, components: ProberComponents): void {
   let prober: Promise<Prober> | undefined;
   const load = () => {
     prober ??= import('./prober.ts').then(({ Prober }) => new Prober(components));
     return prober;
   };
-  mesh.serve(HOST_METHOD, async () => (await load()).host());
-  mesh.serve(PROBE_METHOD, async (probes) => (await load()).probe(probes as Probe[]));
+  inbox.serve(TRAFFIC_HOST, async () => (await load()).host());
+  inbox.serve(TRAFFIC_PROBES, async (probes) => (await load()).probe(probes));
 }

@@ -1,6 +1,7 @@
 /** Finds out on the leader which voters acknowledge writes now. */
 
-import { STATUS_METHOD } from '../../consensus/types.ts';
+import { askPeer } from '../../actors/messages/message.ts';
+import { MEMBER_STATUS } from '../../consensus/messages.ts';
 import { sleep } from '../../lib/async.ts';
 import type { Clock } from '../../lib/clock.ts';
 import { readMembers } from '../../membership/members.ts';
@@ -36,7 +37,7 @@ export async function observeVoters(
   const others = [...new Set(groups.flat())].filter((peer) => peer !== nodeId);
   const untilMs = clock.monotonicMs() + ANSWER_DEADLINE_MS;
   const follows = async (peer: string): Promise<boolean> => {
-    const asked = mesh.request(peer, STATUS_METHOD, {}, { deadlineMs: ANSWER_DEADLINE_MS });
+    const asked = askPeer(mesh, MEMBER_STATUS, { peer, deadlineMs: ANSWER_DEADLINE_MS });
     if (!(await asked.catch(() => false))) return false;
     // An answer is not enough: a voter that still needs a snapshot, or whose disk hangs, answers
     // but acknowledges no write.

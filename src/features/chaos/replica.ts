@@ -16,7 +16,7 @@ export const replica: ReplicaExtension = {
   start(host) {
     const { core, client, shared, journal, diagnostics } = host;
     const nodes = () => readAllNodes(core.store);
-    const stop = serveStop({ ...shared, mesh: core.mesh, nodes, client }, host);
+    const stop = serveStop({ ...shared, mesh: core.mesh, inbox: core.inbox, nodes, client }, host);
     return {
       agentsBeforePods: [chaosAgentOf(host)],
       controlRoutes: { 'POST /chaos/stop': stop },

@@ -6,7 +6,7 @@ import { serveOwnStop } from './wiring/serve-stop.ts';
 
 export const worker: WorkerExtension = {
   start(host) {
-    serveOwnStop(host.core.mesh);
+    serveOwnStop(host.core.inbox);
     return { agentsBeforePods: [chaosAgentOf(host)] };
   },
 };

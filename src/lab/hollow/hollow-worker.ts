@@ -4,6 +4,8 @@
  */
 
 import { PROBE_BACK } from '../../../agents/node/network/network.ts';
+import { createInbox, type Inbox } from '../../actors/messages/inbox.ts';
+import { createActorSystem } from '../../actors/system.ts';
 import { OUR_LEVELS } from '../../consensus/versions.ts';
 import type { MemberRecord, WorkerFile } from '../../data-directory/data-dir.ts';
 import type { Clock } from '../../lib/clock.ts';
@@ -37,6 +39,7 @@ export type HollowComponents = {
   readonly keys: Map<Key, Key>;
 };
 
+type Network = { readonly mesh: MeshNode; readonly inbox: Inbox };
 type Running = { readonly uplink: Uplink; readonly stop: () => Promise<void> };
 
 const MESH_PORT = 6444;
@@ -79,22 +82,22 @@ export class HollowWorker {
   async start(token: string | undefined): Promise<void> {
     if (this.#running !== undefined) return;
     const { name, address } = this.#spec;
-    const mesh = await createMesh(
-      { clock: this.#components.clock, random: this.#components.random, logger: this.#log },
-      {
-        identity: (await this.#identity).bytes,
-        listen: [`/ip4/${address}/tcp/${MESH_PORT}`],
-        dialFrom: address,
-      },
-    );
+    const { clock, random } = this.#components;
+    const shared = { clock, random, logger: this.#log };
+    const mesh = await createMesh(shared, {
+      identity: (await this.#identity).bytes,
+      listen: [`/ip4/${address}/tcp/${MESH_PORT}`],
+      dialFrom: address,
+    });
     mesh.introduce({
       start: WORKER_START,
       check: () => undefined,
       onRefused: (by, refusal) => this.#log.error({ by, refusal }, 'a replica refused this worker'),
     });
+    const inbox = createInbox(mesh, createActorSystem(shared, { node: mesh.self }));
     // Real nodes send this request to check their pod network. Without a handler, a real node would
     // take this worker for a node of release 0.3.0, and suspect its own tunnel.
-    mesh.serve(PROBE_BACK, async () => {
+    inbox.serve(PROBE_BACK, () => {
       throw new SkeinError('peer-unreachable', 'a hollow worker has no pod network');
     });
     const api = `${address}:${API_PORT}`;
@@ -105,7 +108,7 @@ export class HollowWorker {
       await mesh.stop();
       throw error;
     }
-    this.#running = this.#run(mesh, record, this.#file);
+    this.#running = this.#run({ mesh, inbox }, record, this.#file);
   }
 
   /** Ends like a killed process: its connections are reset. */
@@ -123,7 +126,7 @@ export class HollowWorker {
     return { ...grant, node: record.node, peer: record.peer, localKey: '' };
   }
 
-  #run(mesh: MeshNode, record: MemberRecord, file: WorkerFile): Running {
+  #run({ mesh, inbox }: Network, record: MemberRecord, file: WorkerFile): Running {
     const { clock, random, metrics } = this.#components;
     const [log, copy] = [this.#log, this.#copy];
     // An unhandled rejection would end all workers of the process.
@@ -131,6 +134,7 @@ export class HollowWorker {
     const membership = new WorkerMembership(
       {
         mesh,
+        inbox,
         copy,
         log,
         save: async (saved) => {
@@ -146,6 +150,7 @@ export class HollowWorker {
     );
     const uplink = new Uplink({
       mesh,
+      inbox,
       clock,
       random,
       log,

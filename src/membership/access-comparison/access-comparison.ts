@@ -1,27 +1,37 @@
 /** Keeps the digests of the connected replicas' access settings, to report those that differ. */
 
+import * as v from 'valibot';
+import type { Inbox } from '../../actors/messages/inbox.ts';
+import { askPeer, declareMessage, UNCHECKED } from '../../actors/messages/message.ts';
 import { sleep } from '../../lib/async.ts';
 import { backoffMs } from '../../lib/backoff.ts';
 import type { Clock } from '../../lib/clock.ts';
 import { hasCode } from '../../lib/errors.ts';
-import { isRecord } from '../../lib/is-record.ts';
+import type { Infer } from '../../lib/schema.ts';
 import type { Mesh, PeerId } from '../../mesh/types.ts';
 import { type AccessDigests, describeDifferences, parseDigests } from './differences.ts';
 
 export type AccessComparisonComponents = {
   readonly clock: Clock;
-  readonly mesh: Pick<Mesh, 'self' | 'serve' | 'request' | 'peers' | 'onPeer'>;
+  readonly mesh: Pick<Mesh, 'self' | 'request' | 'peers' | 'onPeer'>;
+  readonly inbox: Inbox;
   /** The node name of a replica; undefined for other peers. */
   readonly nodeOf: (peer: PeerId) => string | undefined;
   /** The digests of the settings that are in force here. */
   readonly own: () => AccessDigests;
 };
 
-/** `hasNews` makes the receiver ask back. */
-type Question = { hasNews: boolean };
+type Question = Infer<typeof ACCESS_SETTINGS.body>;
 
-const METHOD = 'node.access-settings';
-const DEADLINE_MS = 5_000;
+/** Returns a replica's `AccessDigests`. `hasNews` makes the receiver ask back. */
+export const ACCESS_SETTINGS = declareMessage({
+  method: 'node.access-settings',
+  senders: ['replica'],
+  body: v.object({ hasNews: v.boolean() }),
+  answer: UNCHECKED,
+  deadlineMs: 5_000,
+});
+
 const RETRY = { initialMs: 1_000, maxMs: 60_000 };
 
 /** Begins at its creation. Sends nothing while no link and no setting changes. */
@@ -36,10 +46,10 @@ export class AccessComparison {
   readonly #asking = new Set<PeerId>();
 
   constructor(components: AccessComparisonComponents) {
-    const { mesh, own } = components;
+    const { mesh, inbox, own } = components;
     this.#components = components;
-    mesh.serve(METHOD, async (body, from) => {
-      if (isRecord(body) && body['hasNews'] === true) this.#ask(from, { hasNews: false });
+    inbox.serve(ACCESS_SETTINGS, ({ hasNews }, from) => {
+      if (hasNews) this.#ask(from, { hasNews: false });
       return own();
     });
     this.#unsubscribe = mesh.onPeer(({ kind, peer }) => {
@@ -86,8 +96,8 @@ export class AccessComparison {
       this.#due.delete(peer);
       if (question === undefined || signal.aborted || !this.#isLinkedReplica(peer)) break;
       try {
-        const options = { deadlineMs: DEADLINE_MS, signal };
-        this.#answers.set(peer, parseDigests(await mesh.request(peer, METHOD, question, options)));
+        const answer = await askPeer(mesh, ACCESS_SETTINGS, { peer, body: question, signal });
+        this.#answers.set(peer, parseDigests(answer));
         failures = 0;
       } catch (error) {
         this.#answers.delete(peer);

@@ -1,5 +1,7 @@
 /** Compares this machine's clock with those of others, and corrects the node's `AgreedClock`. */
 
+import type { Inbox } from '../../actors/messages/inbox.ts';
+import { askPeer } from '../../actors/messages/message.ts';
 import type { MemberClock } from '../../control/types.ts';
 import { machineNowMs, type Timer } from '../../lib/clock.ts';
 import type { Logger } from '../../lib/logger.ts';
@@ -15,7 +17,7 @@ import {
   type Say,
   TOLERANCE_MS,
 } from './decide-time.ts';
-import { CLOCK_METHOD, type ClockQuestion, parseQuestion, parseReading } from './protocol.ts';
+import { CLOCK, type ClockMessage, type ClockQuestion, readingOf } from './protocol.ts';
 
 /** A machine whose clock is compared. */
 export type ClockSource = {
@@ -28,7 +30,8 @@ export type ClockSource = {
 
 export type ComparisonComponents = {
   readonly clock: AgreedClock;
-  readonly mesh: Pick<Mesh, 'serve' | 'request'>;
+  readonly mesh: Pick<Mesh, 'request'>;
+  readonly inbox: Inbox;
   readonly log: Logger;
   /** Whether a time service synchronizes this machine's clock. */
   readonly isSynchronized: () => boolean;
@@ -37,16 +40,14 @@ export type ComparisonComponents = {
 export type ComparisonOptions = {
   /** The machines to ask in a round. Undefined if the cluster has no other machine. */
   readonly sources: () => readonly ClockSource[] | undefined;
-  /** The method by which the sources are asked. Default CLOCK_METHOD. */
-  readonly method?: string;
+  /** The message by which the sources are asked. Default CLOCK. */
+  readonly message?: ClockMessage;
   /** Called with each change of what is wrong with this machine's clock. Default: nothing. */
   readonly onProblem?: (problem: string | undefined) => void;
   /** Called when the agreed time has jumped. Default: nothing. */
   readonly onJump?: () => void;
 };
 
-/** The request's deadline. The error of a measurement is at most half of this time. */
-const DEADLINE_MS = 1500;
 /** How often an idle node reads its clock, which finds a step. */
 const READ_INTERVAL_MS = 5000;
 /** The time between rounds that nothing has caused. */
@@ -87,7 +88,7 @@ export class ClockComparison {
   constructor(components: ComparisonComponents) {
     this.#components = components;
     this.#createdMs = components.clock.monotonicMs();
-    components.mesh.serve(CLOCK_METHOD, async (body) => this.answer(body));
+    components.inbox.serve(CLOCK, (question) => this.answer(question));
   }
 
   start(options: ComparisonOptions): void {
@@ -111,10 +112,9 @@ export class ClockComparison {
   }
 
   /** Answers a `ClockQuestion`. With `mayCauseRound` false, the asker's changes are ignored. */
-  answer(body: unknown, mayCauseRound = true): Reading | number {
-    const question = parseQuestion(body);
-    if (question === undefined) return machineNowMs(this.#components.clock);
-    if (question.hasChanged && mayCauseRound) this.compareSoon();
+  answer({ hasChanged }: ClockQuestion, mayCauseRound = true): Reading | number {
+    if (hasChanged === undefined) return machineNowMs(this.#components.clock);
+    if (hasChanged && mayCauseRound) this.compareSoon();
     return this.#ownReading();
   }
 
@@ -144,7 +144,7 @@ export class ClockComparison {
 
   /** Makes `peer` run a round. A peer that does not get the request runs one later by itself. */
   async tell(peer: PeerId): Promise<void> {
-    await this.#ask(peer, CLOCK_METHOD, { hasChanged: true });
+    await this.#ask(peer, CLOCK, { hasChanged: true });
   }
 
   /**
@@ -170,7 +170,7 @@ export class ClockComparison {
     if (options === undefined || this.#stopping.signal.aborted) return [];
     const { clock } = this.#components;
     const sources = options.sources();
-    const measured = await this.#measure(sources ?? [], options.method ?? CLOCK_METHOD);
+    const measured = await this.#measure(sources ?? [], options.message ?? CLOCK);
     if (this.#stopping.signal.aborted) return [];
     const own = this.#ownReading();
     const presentMs = clock.correctionMs();
@@ -197,28 +197,26 @@ export class ClockComparison {
     return clocks;
   }
 
-  async #measure(sources: readonly ClockSource[], method: string): Promise<Measured[]> {
+  async #measure(sources: readonly ClockSource[], message: ClockMessage): Promise<Measured[]> {
     const { clock } = this.#components;
     const question = { hasChanged: this.#hasChanged };
     this.#hasChanged = false;
     const measured = await Promise.all(
       sources.map(async (source) => {
         const askedMs = clock.monotonicMs();
-        const reading = await this.#ask(source.peer, method, question);
+        const reading = await this.#ask(source.peer, message, question);
         const tookMs = clock.monotonicMs() - askedMs;
         // After a stall of this process, an answer can arrive before the overdue deadline fires.
-        const isUsable = reading !== undefined && tookMs <= DEADLINE_MS;
+        const isUsable = reading !== undefined && tookMs <= message.deadlineMs;
         return isUsable ? [{ source, reading, atMs: askedMs + tookMs / 2 }] : [];
       }),
     );
     return measured.flat();
   }
 
-  #ask(peer: PeerId, method: string, question: ClockQuestion): Promise<Reading | undefined> {
-    const options = { deadlineMs: DEADLINE_MS, signal: this.#stopping.signal };
-    return this.#components.mesh
-      .request(peer, method, question, options)
-      .then(parseReading, () => undefined);
+  #ask(peer: PeerId, message: ClockMessage, question: ClockQuestion): Promise<Reading | undefined> {
+    const request = { peer, body: question, signal: this.#stopping.signal };
+    return askPeer(this.#components.mesh, message, request).then(readingOf, () => undefined);
   }
 
   #ownReading(): Reading {

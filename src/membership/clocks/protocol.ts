@@ -1,44 +1,49 @@
 /** The question for a machine's clocks, and its answer. */
 
-import { isRecord } from '../../lib/is-record.ts';
+import * as v from 'valibot';
+import { declareMessage } from '../../actors/messages/message.ts';
+import type { Infer } from '../../lib/schema.ts';
 import type { Reading } from './decide-time.ts';
 
-/** Served by replicas, workers and witnesses. */
-export const CLOCK_METHOD = 'node.clock';
-/** The same question from a worker, which may call only methods named `worker.*`. */
-export const WORKER_CLOCK_METHOD = 'worker.clock';
-
-/**
- * The answer is a `Reading`. Release 0.5.0 asks with an empty object, and both expects and gives
- * the machine's time as a bare number.
- */
-export type ClockQuestion = {
-  /** True if the asker has started, or one of its clocks has jumped: compare again. */
-  readonly hasChanged: boolean;
-};
+export type ClockMessage = typeof CLOCK;
+export type ClockQuestion = Infer<ClockMessage['body']>;
+export type ClockAnswer = Infer<ClockMessage['answer']>;
 
 /** The latest time that a `Date` can hold. */
 const TIME_MS_MAX = 8.64e15;
 
-/** Undefined for the question of release 0.5.0. */
-export function parseQuestion(body: unknown): ClockQuestion | undefined {
-  const hasChanged = isRecord(body) ? body['hasChanged'] : undefined;
-  return typeof hasChanged === 'boolean' ? { hasChanged } : undefined;
-}
+const TIME = v.pipe(v.number(), v.gtValue(-TIME_MS_MAX), v.ltValue(TIME_MS_MAX));
 
-/** Undefined for an answer without a valid time. */
-export function parseReading(body: unknown): Reading | undefined {
-  const { machineMs, agreedMs, isSynchronized, isUnconfirmed } = isRecord(body)
-    ? body
-    : { machineMs: body };
-  if (!isTime(machineMs)) return undefined;
-  return {
-    machineMs,
-    ...(isTime(agreedMs) && { agreedMs }),
-    ...(typeof isSynchronized === 'boolean' && { isSynchronized }),
-    ...(isUnconfirmed === true && { isUnconfirmed }),
-  };
-}
+/**
+ * Served by replicas, workers and witnesses. The answer is a `Reading`. Release 0.5.0 asks with an
+ * empty object, and both expects and gives the machine's time as a bare number.
+ */
+export const CLOCK = declareMessage({
+  method: 'node.clock',
+  senders: ['replica', 'witness'],
+  body: v.object({
+    /** True if the asker has started, or one of its clocks has jumped: compare again. */
+    hasChanged: v.optional(v.boolean()),
+  }),
+  answer: v.union([
+    TIME,
+    v.object({
+      machineMs: TIME,
+      agreedMs: v.exactOptional(TIME),
+      isSynchronized: v.exactOptional(v.boolean()),
+      isUnconfirmed: v.exactOptional(v.literal(true)),
+    }),
+  ]),
+  // The error of a measurement is at most half of this time.
+  deadlineMs: 1500,
+});
 
-const isTime = (value: unknown): value is number =>
-  typeof value === 'number' && Math.abs(value) < TIME_MS_MAX;
+/** The same question from a worker, which makes a replica compare again only if it needs workers. */
+export const WORKER_CLOCK = declareMessage({
+  ...CLOCK,
+  method: 'worker.clock',
+  senders: ['worker'],
+});
+
+export const readingOf = (answer: ClockAnswer): Reading =>
+  typeof answer === 'number' ? { machineMs: answer } : answer;

@@ -1,5 +1,6 @@
 /** Whose clocks a replica, a worker and a witness compare, and on which occasions. */
 
+import type { Inbox } from '../../actors/messages/inbox.ts';
 import { Slots } from '../../lib/slots.ts';
 import type { Mesh, PeerId, PeerInfo } from '../../mesh/types.ts';
 import type { StoreReader } from '../../store/types.ts';
@@ -8,12 +9,13 @@ import { witnessOfPeer } from '../witness-records.ts';
 import { readWorkers, type WorkerRecord } from '../worker-records.ts';
 import type { AgreedClock } from './agreed-clock.ts';
 import type { ClockComparison, ClockSource, ComparisonOptions } from './clock-comparison.ts';
-import { WORKER_CLOCK_METHOD } from './protocol.ts';
+import { WORKER_CLOCK } from './protocol.ts';
 
 type Reporting = Required<Pick<ComparisonOptions, 'onProblem'>>;
 
 export type ReplicaSources = Reporting & {
-  readonly mesh: Pick<Mesh, 'peers' | 'onPeer' | 'serve'>;
+  readonly mesh: Pick<Mesh, 'peers' | 'onPeer'>;
+  readonly inbox: Inbox;
   readonly store: StoreReader;
   readonly clock: AgreedClock;
   readonly isReady: (node: string) => boolean;
@@ -33,12 +35,12 @@ const WORKERS_ASKED_MAX = 3;
 const WORKERS_TOLD_AT_ONCE = 16;
 
 export function compareAsReplica(comparison: ClockComparison, replica: ReplicaSources): void {
-  const { mesh, store, clock, onProblem } = replica;
+  const { mesh, inbox, store, clock, onProblem } = replica;
   const needsWorkers = () => mesh.peers().length + 1 < MEMBER_CLOCKS_MIN;
   const nameOf = (peer: PeerId) => (memberOfPeer(store, peer) ?? witnessOfPeer(store, peer))?.node;
   const slots = new Slots(clock, { slotsMax: WORKERS_TOLD_AT_ONCE });
   const never = new AbortController().signal;
-  mesh.serve(WORKER_CLOCK_METHOD, async (body) => comparison.answer(body, needsWorkers()));
+  inbox.serve(WORKER_CLOCK, (question) => comparison.answer(question, needsWorkers()));
   mesh.onPeer(({ kind }) => kind === 'connected' && comparison.compareSoon());
   comparison.start({
     onProblem,
@@ -58,7 +60,7 @@ export function compareAsWorker(comparison: ClockComparison, worker: WorkerSourc
   worker.onHome(() => comparison.announce());
   comparison.start({
     onProblem: worker.onProblem,
-    method: WORKER_CLOCK_METHOD,
+    message: WORKER_CLOCK,
     sources() {
       const home = worker.home();
       return home === undefined ? [] : [{ peer: home.peer, node: home.node, say: 'authority' }];

@@ -1,10 +1,14 @@
 /** The leader compares a checksum of the replicas' objects at one revision, as etcd does. */
 
+import * as v from 'valibot';
+import type { Inbox } from '../../actors/messages/inbox.ts';
+import { askPeer, declareMessage } from '../../actors/messages/message.ts';
 import type { Consensus } from '../../consensus/types.ts';
 import type { Clock, Timer } from '../../lib/clock.ts';
-import { messageOf, SkeinError } from '../../lib/errors.ts';
+import { messageOf } from '../../lib/errors.ts';
 import { runYielding } from '../../lib/event-loop/time-budget.ts';
 import type { Logger } from '../../lib/logger.ts';
+import { count } from '../../lib/schema.ts';
 import type { Mesh } from '../../mesh/types.ts';
 import type { StoreState } from '../../store/state.ts';
 import type { Revision, Store } from '../../store/types.ts';
@@ -14,7 +18,8 @@ import { saveVerdicts, type Verdict } from './verdicts.ts';
 export type StateCheckComponents = {
   readonly store: Store;
   readonly state: Pick<StoreState, 'checksumAt'>;
-  readonly mesh: Pick<Mesh, 'self' | 'serve' | 'request'>;
+  readonly mesh: Pick<Mesh, 'self' | 'request'>;
+  readonly inbox: Inbox;
   readonly consensus: Pick<Consensus, 'onLeadership'>;
   readonly clock: Clock;
   readonly log: Logger;
@@ -23,15 +28,23 @@ export type StateCheckComponents = {
 type Answer = { readonly peer: string; readonly node: string; readonly checksum: string };
 
 /** Takes a revision. Answers with the checksum, or with null if the history no longer has it. */
-const CHECKSUM_METHOD = 'store.checksum';
-const DEADLINE_MS = 60_000;
+export const CHECKSUM = declareMessage({
+  method: 'store.checksum',
+  senders: ['replica'],
+  body: count,
+  answer: v.nullable(v.string()),
+  deadlineMs: 60_000,
+  // Each checksum reads every object.
+  concurrentMax: 4,
+});
+
 /** The delay before a new leader's first check; right after an election it has more urgent work. */
 const FIRST_CHECK_MS = 300_000;
 const CHECK_MS = 3_600_000;
 
 /** Serves this replica's checksum, and compares while it leads. Returns the function that stops it. */
 export function startStateCheck(components: StateCheckComponents): () => void {
-  const { store, mesh, consensus, clock, log } = components;
+  const { store, inbox, consensus, clock, log } = components;
   let timer: Timer | undefined;
   const check = (): void => {
     timer = clock.after(CHECK_MS, check);
@@ -39,10 +52,7 @@ export function startStateCheck(components: StateCheckComponents): () => void {
       log.warn({ error: messageOf(error) }, 'the states of the replicas could not be compared');
     });
   };
-  mesh.serve(CHECKSUM_METHOD, async (revision) => {
-    if (!Number.isSafeInteger(revision)) {
-      throw new SkeinError('config-invalid', 'the revision must be a whole number');
-    }
+  inbox.serve(CHECKSUM, async (revision) => {
     // The barrier rules out lag. If this replica still lacks the revision afterwards, its state
     // differs from the leader's.
     await store.readBarrier();
@@ -71,10 +81,8 @@ export async function compareStates(components: StateCheckComponents): Promise<v
       peer === mesh.self
         ? await ownChecksum(components, revision)
         : // A replica that is away, or of release 0.4.0, is left out.
-          await mesh
-            .request(peer, CHECKSUM_METHOD, revision, { deadlineMs: DEADLINE_MS })
-            .catch(() => null);
-    return typeof checksum === 'string' ? [{ peer, node, checksum }] : [];
+          await askPeer(mesh, CHECKSUM, { peer, body: revision }).catch(() => null);
+    return checksum === null ? [] : [{ peer, node, checksum }];
   });
   const answers = (await Promise.all(asked)).flat();
   const groups = [...Map.groupBy(answers, ({ checksum }) => checksum).values()];

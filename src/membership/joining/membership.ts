@@ -10,6 +10,9 @@
  */
 
 import { isDeepStrictEqual } from 'node:util';
+import * as v from 'valibot';
+import type { Inbox } from '../../actors/messages/inbox.ts';
+import { anyRecord, askPeer, declareMessage } from '../../actors/messages/message.ts';
 import type { Consensus } from '../../consensus/types.ts';
 import {
   type ClusterFile,
@@ -23,6 +26,7 @@ import type { Clock, Timer } from '../../lib/clock.ts';
 import { messageOf, SkeinError } from '../../lib/errors.ts';
 import type { Logger } from '../../lib/logger.ts';
 import type { Random } from '../../lib/random.ts';
+import { count } from '../../lib/schema.ts';
 import { checkClaim, nextStart } from '../../mesh/introduction.ts';
 import type { JoinableMesh } from '../../mesh/mesh.ts';
 import type { NodeConfig } from '../../settings/settings.ts';
@@ -38,7 +42,7 @@ import {
 import { removedError } from '../removal.ts';
 import { parseOffer } from '../return-offer.ts';
 import { currentCidrs, followCidrs } from '../second-family.ts';
-import { REMOVED_METHOD } from '../witness-protocol.ts';
+import { REMOVED } from '../witness-protocol.ts';
 import { parseMemberList } from './join-grant.ts';
 import { refusedError } from './own-identity.ts';
 import { ownRecord, recordOnMachine } from './own-record.ts';
@@ -54,6 +58,7 @@ export type MembershipComponents = {
     readonly cluster: ClusterFile;
     readonly keyring: Pick<Keyring, 'keys' | 'onChange'>;
     readonly mesh: JoinableMesh;
+    readonly inbox: Inbox;
     readonly nodeAddresses: readonly string[];
     readonly store: Store;
     readonly supersession: Supersession;
@@ -70,9 +75,18 @@ export type MembershipComponents = {
   readonly onFatal: (error: Error) => void;
 };
 
-/** RPC method for the newest list of members, called on every member that connects. */
-export const MEMBERS_METHOD = 'node.members';
-const MEMBERS_DEADLINE_MS = 5_000;
+/**
+ * Sent to every member that connects. The answer is that member's list of members if the list is
+ * newer than `membersRevision`, and otherwise has no fields.
+ */
+export const NEWER_MEMBERS = declareMessage({
+  method: 'node.members',
+  senders: ['replica'],
+  body: v.object({ membersRevision: count }),
+  answer: anyRecord<Partial<MemberList>>(),
+  deadlineMs: 5_000,
+});
+
 const ANNOUNCE_BACKOFF = { initialMs: 100, maxMs: 5000 };
 
 /** Starts following. Returns the function that stops it, after pending writes to disk. */
@@ -99,7 +113,7 @@ class Membership {
   constructor(components: MembershipComponents) {
     this.#components = components;
     const { core } = components;
-    const { mesh, store, cluster, keyring } = core;
+    const { mesh, inbox, store, cluster, keyring } = core;
     this.#file = cluster;
     const saveKeys = () => this.#write({ ...this.#file, ...keyring.keys });
     if (!isDeepStrictEqual(keyring.keys.rotation, cluster.rotation)) saveKeys();
@@ -118,13 +132,11 @@ class Membership {
       unfollowKeys();
       unlisten();
     };
-    mesh.serve(MEMBERS_METHOD, async (body) => {
-      const { membersRevision } = (body ?? {}) as Partial<Record<keyof MemberList, unknown>>;
+    inbox.serve(NEWER_MEMBERS, ({ membersRevision }) => {
       const { members, witnesses = [], membersRevision: ours = 0 } = this.#file;
-      return ours > Number(membersRevision) ? { members, witnesses, membersRevision: ours } : {};
+      return ours > membersRevision ? { members, witnesses, membersRevision: ours } : {};
     });
-    mesh.serve(REMOVED_METHOD, async (body) => {
-      const { clusterId } = (body ?? {}) as { clusterId?: unknown };
+    inbox.serve(REMOVED, ({ clusterId }) => {
       if (clusterId === cluster.clusterId) this.#endAsRemoved();
       return {};
     });
@@ -188,10 +200,10 @@ class Membership {
   async #ask(peer: string): Promise<void> {
     const { core, log } = this.#components;
     const { membersRevision = 0 } = this.#file;
-    const options = { deadlineMs: MEMBERS_DEADLINE_MS, signal: this.#stopping.signal };
+    const request = { peer, body: { membersRevision }, signal: this.#stopping.signal };
     try {
-      const answer = await core.mesh.request(peer, MEMBERS_METHOD, { membersRevision }, options);
-      if ((answer as Partial<MemberList> | null)?.members === undefined) return;
+      const answer = await askPeer(core.mesh, NEWER_MEMBERS, request);
+      if (answer.members === undefined) return;
       this.#follow(parseMemberList(answer));
       await this.#maybeDropForeignList();
     } catch (error) {

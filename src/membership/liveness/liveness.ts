@@ -4,7 +4,9 @@
  */
 
 import type { NodeLiveness, Presence } from '../../../agents/cluster/index.ts';
-import { DOUBT_METHOD, type Doubt } from '../../consensus/types.ts';
+import type { Inbox } from '../../actors/messages/inbox.ts';
+import { askPeer } from '../../actors/messages/message.ts';
+import { DOUBT } from '../../consensus/messages.ts';
 import { QUIET_LEVEL } from '../../consensus/versions.ts';
 import type { Evidence } from '../../contracts/node-health.ts';
 import type { Timer } from '../../lib/clock.ts';
@@ -16,7 +18,8 @@ import { MemberWatch } from './member-watch.ts';
 import { OwnReport } from './own-report.ts';
 
 export type LivenessComponents = HeartbeatComponents & {
-  readonly mesh: Pick<Mesh, 'self' | 'peers' | 'onPeer' | 'serve' | 'request'>;
+  readonly mesh: Pick<Mesh, 'self' | 'peers' | 'onPeer' | 'request'>;
+  readonly inbox: Inbox;
   readonly votersFreeSpace: Pick<VotersFreeSpace, 'tellPeers'>;
   /** Default: the node has no symptoms. */
   readonly evidence?: Pick<Evidence, 'symptoms'>;
@@ -29,7 +32,6 @@ export type LivenessComponents = HeartbeatComponents & {
  * changed.
  */
 const CHECK_MS = 1_000;
-const DOUBT_DEADLINE_MS = 2_000;
 
 /** Runs from its creation until `stop`. Presences are current only while this node leads. */
 export class Liveness implements NodeLiveness {
@@ -48,24 +50,19 @@ export class Liveness implements NodeLiveness {
   #timer: Timer;
 
   constructor(components: LivenessComponents, nodeName: string) {
-    const { mesh, consensus, clock, readiness, evidence, isWithheld } = components;
+    const { mesh, inbox, consensus, clock, readiness, evidence, isWithheld } = components;
     this.#components = components;
     if (!this.#isQuiet()) this.#stopHeartbeats = startHeartbeats(components, nodeName);
     this.#report = new OwnReport({
       mesh,
+      inbox,
       readiness,
       evidence,
       isWithheld,
       sendDoubt: () => this.#sendDoubt(),
       onAsked: () => this.#endHeartbeats(),
     });
-    mesh.serve(DOUBT_METHOD, async (body, from) => {
-      const { silentMs } = (body ?? {}) as Partial<Doubt>;
-      if (typeof silentMs !== 'number' || !(silentMs >= 0 && silentMs < Infinity)) {
-        throw new SkeinError('config-invalid', 'silentMs must be a number of at least 0');
-      }
-      this.#takeDoubt(from, silentMs);
-    });
+    inbox.serve(DOUBT, ({ silentMs }, from) => this.#takeDoubt(from, silentMs));
     this.#unfollow = consensus.onLeadership(({ kind }) => {
       this.#leading = kind === 'gained';
       this.#endWatch();
@@ -143,7 +140,6 @@ export class Liveness implements NodeLiveness {
     const { leader } = consensus.status();
     if (leader === undefined) throw new SkeinError('no-leader', 'no leader is known');
     if (leader === mesh.self) return this.#takeDoubt(leader, 0);
-    const doubt: Doubt = { silentMs: 0 };
-    await mesh.request(leader, DOUBT_METHOD, doubt, { deadlineMs: DOUBT_DEADLINE_MS });
+    await askPeer(mesh, DOUBT, { peer: leader, body: { silentMs: 0 } });
   }
 }

@@ -1,18 +1,13 @@
 /** Runs the failure detector for one term of leadership: sends its questions, and sets its timer. */
 
 import type { Presence } from '../../../agents/cluster/index.ts';
+import { askPeer } from '../../actors/messages/message.ts';
 import type { Clock, Timer } from '../../lib/clock.ts';
 import type { Mesh, PeerId } from '../../mesh/types.ts';
 import type { StoreReader } from '../../store/types.ts';
 import { followMembers } from '../members.ts';
 import { FailureDetector, type Question } from './failure-detector.ts';
-import {
-  CONFIRM_METHOD,
-  type ConfirmRequest,
-  parseReport,
-  REPORT_METHOD,
-  type Report,
-} from './protocol.ts';
+import { CONFIRM_SUSPECT, LIVENESS_REPORT, parseReport, type Report } from './protocol.ts';
 
 export type MemberWatchComponents = {
   readonly mesh: Pick<Mesh, 'self' | 'peers' | 'onPeer' | 'request'>;
@@ -23,8 +18,6 @@ export type MemberWatchComponents = {
   /** Called when a presence has changed. */
   readonly onChange: () => void;
 };
-
-const DEADLINE_MS = 2_000;
 
 /** Watches all members, from its creation until `stop`. */
 export class MemberWatch {
@@ -91,18 +84,16 @@ export class MemberWatch {
   /** A request that fails is no answer; the detector asks again. */
   async #send(question: Question): Promise<void> {
     const { mesh, ownReport } = this.#components;
-    const ask = (peer: PeerId, method: string, body: unknown) =>
-      mesh.request(peer, method, body, { deadlineMs: DEADLINE_MS }).catch(() => undefined);
     const { peer } = question;
     if (question.kind === 'report') {
-      const answer = await (peer === mesh.self ? ownReport() : ask(peer, REPORT_METHOD, null));
+      const ask = () => askPeer(mesh, LIVENESS_REPORT, { peer }).catch(() => undefined);
+      const answer = await (peer === mesh.self ? ownReport() : ask());
       this.#input((nowMs) => this.#detector.reported(question, parseReport(answer), nowMs));
       return;
     }
-    const reached = await ask(question.intermediary, CONFIRM_METHOD, {
-      peer,
-    } satisfies ConfirmRequest);
-    if (typeof reached !== 'boolean') return;
+    const request = { peer: question.intermediary, body: { peer } };
+    const reached = await askPeer(mesh, CONFIRM_SUSPECT, request).catch(() => undefined);
+    if (reached === undefined) return;
     this.#input((nowMs) => this.#detector.probed(question, reached, nowMs));
   }
 }

@@ -4,20 +4,21 @@
  */
 
 import type { ReportedReadiness } from '../../../agents/cluster/index.ts';
+import type { Inbox } from '../../actors/messages/inbox.ts';
+import { askPeer } from '../../actors/messages/message.ts';
 import type { Evidence } from '../../contracts/node-health.ts';
-import { SkeinError } from '../../lib/errors.ts';
 import type { Mesh } from '../../mesh/types.ts';
 import {
-  CONFIRM_METHOD,
-  type ConfirmRequest,
+  CONFIRM_SUSPECT,
+  LIVENESS_REPORT,
   parseReport,
-  REPORT_METHOD,
   type Report,
   reportOf,
 } from './protocol.ts';
 
 export type OwnReportComponents = {
-  readonly mesh: Pick<Mesh, 'serve' | 'request'>;
+  readonly mesh: Pick<Mesh, 'request'>;
+  readonly inbox: Inbox;
   /** Returns the node's own readiness problems. */
   readonly readiness: () => ReportedReadiness | 'starting' | undefined;
   /** Default: the node has no symptoms. */
@@ -51,17 +52,15 @@ export class OwnReport {
   #stopped = false;
 
   constructor(components: OwnReportComponents) {
-    const { mesh } = components;
+    const { mesh, inbox } = components;
     this.#components = components;
-    mesh.serve(REPORT_METHOD, async () => this.give());
-    mesh.serve(CONFIRM_METHOD, async (body) => {
-      const { peer } = (body ?? {}) as Partial<ConfirmRequest>;
-      if (typeof peer !== 'string') throw new SkeinError('config-invalid', 'peer is missing');
-      return mesh.request(peer, REPORT_METHOD, null, { deadlineMs: INTERMEDIARY_MS }).then(
+    inbox.serve(LIVENESS_REPORT, () => this.give());
+    inbox.serve(CONFIRM_SUSPECT, ({ peer }) =>
+      askPeer(mesh, LIVENESS_REPORT, { peer, deadlineMs: INTERMEDIARY_MS }).then(
         (answer) => parseReport(answer) !== undefined,
         () => false,
-      );
-    });
+      ),
+    );
   }
 
   /** Returns the report for the leader or an intermediary; undefined while withheld and after `stop`. */

@@ -1,13 +1,27 @@
-/** The requests of liveness. The third, DOUBT_METHOD, is defined by consensus, which sends it too. */
+/** The messages of liveness. The third, DOUBT, is defined by consensus, which sends it too. */
 
+import * as v from 'valibot';
 import type { Presence, ReportedReadiness } from '../../../agents/cluster/index.ts';
+import { declareMessage, NO_BODY, UNCHECKED } from '../../actors/messages/message.ts';
 import { NODE_PARTS, type Symptom } from '../../contracts/node-health.ts';
-import type { PeerId } from '../../mesh/types.ts';
 
-/** Asks a node's main thread for its Report. */
-export const REPORT_METHOD = 'liveness.report';
-/** Asks an intermediary whether the peer of a ConfirmRequest gives it a report; answered with a boolean. */
-export const CONFIRM_METHOD = 'liveness.confirm';
+/** Asks a node's main thread for its Report. Read the answer with `parseReport`. */
+export const LIVENESS_REPORT = declareMessage({
+  method: 'liveness.report',
+  senders: ['replica'],
+  body: NO_BODY,
+  answer: UNCHECKED,
+  deadlineMs: 2000,
+});
+
+/** Asks an intermediary whether `peer` gives it a report. */
+export const CONFIRM_SUSPECT = declareMessage({
+  method: 'liveness.confirm',
+  senders: ['replica'],
+  body: v.object({ peer: v.string() }),
+  answer: v.boolean(),
+  deadlineMs: 2000,
+});
 
 export type Report =
   /**
@@ -22,8 +36,6 @@ export type Report =
       /** The evidence for the judge; release 0.5.0 neither sends nor reads it. Default: none. */
       readonly symptoms?: readonly Symptom[];
     };
-
-export type ConfirmRequest = { readonly peer: PeerId };
 
 /**
  * Limits the texts of a report, because the reports of all workers of a replica must fit into one

@@ -3,57 +3,62 @@
  * and the witness's forwarding of that question.
  */
 
-import { SkeinError } from '../../lib/errors.ts';
+import * as v from 'valibot';
+import type { Inbox } from '../../actors/messages/inbox.ts';
+import { askPeer, declareMessage } from '../../actors/messages/message.ts';
+import { bytes, type Infer } from '../../lib/schema.ts';
 import type { PathMesh } from '../../mesh/paths.ts';
 import type { Mesh, PeerId } from '../../mesh/types.ts';
 
-/** From a follower to a witness, with a Question; answered with an Answer. */
-export const ASK_METHOD = 'witness.ask-leader';
-/** From the witness to the leader, with the same Question; answered with the Answer's `addresses`. */
-export const ADDRESSES_METHOD = 'witness.leader-addresses';
+export type Question = Infer<typeof QUESTION>;
+export type Answer = Infer<typeof ASK_LEADER.answer>;
+
 /** Two round trips of up to 300 ms, and a lost packet. */
-export const QUESTION_DEADLINE_MS = 2000;
-
-export type Question = {
-  /** The other replica, which answers only if it leads. */
-  readonly peer: PeerId;
-  readonly nonce: string;
-  /** True if the follower has given up the leader's addresses after an earlier answer. */
-  readonly isCutOff: boolean;
-};
-
-export type Answer = {
-  /**
-   * The addresses that the leader can announce: a JSON array, encrypted and bound to the question's
-   * nonce.
-   */
-  readonly addresses: Uint8Array;
-  /** The IP addresses at which the witness sees the follower and the leader. */
-  readonly followerAt?: string | undefined;
-  readonly leaderAt?: string | undefined;
-};
-
+const DEADLINE_MS = 2000;
 const NONCE_LENGTH_MAX = 64;
 
-/** Parses a question from the network. Throws config-invalid. */
-export function parseQuestion(body: unknown): Question {
-  const { peer, nonce, isCutOff } = (body ?? {}) as Record<string, unknown>;
-  if (typeof peer === 'string' && typeof nonce === 'string' && nonce.length <= NONCE_LENGTH_MAX) {
-    return { peer: peer as PeerId, nonce, isCutOff: isCutOff === true };
-  }
-  throw new SkeinError('config-invalid', 'peer and nonce must be strings');
-}
+const QUESTION = v.object({
+  /** The other replica, which answers only if it leads. */
+  peer: v.string(),
+  nonce: v.pipe(v.string(), v.maxLength(NONCE_LENGTH_MAX)),
+  /** True if the follower has given up the leader's addresses after an earlier answer. */
+  isCutOff: v.boolean(),
+});
+
+/**
+ * From the witness to the leader. The answer has the addresses that the leader can announce: a JSON
+ * array, encrypted and bound to the question's nonce.
+ */
+export const LEADER_ADDRESSES = declareMessage({
+  method: 'witness.leader-addresses',
+  senders: ['witness'],
+  body: QUESTION,
+  answer: bytes,
+  deadlineMs: DEADLINE_MS,
+});
+
+/** From a follower to a witness, which passes the question on as LEADER_ADDRESSES. */
+export const ASK_LEADER = declareMessage({
+  method: 'witness.ask-leader',
+  senders: ['replica'],
+  body: QUESTION,
+  answer: v.object({
+    addresses: LEADER_ADDRESSES.answer,
+    /** The IP addresses at which the witness sees the follower and the leader. */
+    followerAt: v.optional(v.string()),
+    leaderAt: v.optional(v.string()),
+  }),
+  deadlineMs: DEADLINE_MS,
+});
 
 /** Makes a witness forward these questions. */
 export function forwardSplitQuestions(
-  mesh: Pick<Mesh, 'serve' | 'request'> & Pick<PathMesh, 'paths'>,
+  mesh: Pick<Mesh, 'request'> & Pick<PathMesh, 'paths'>,
+  inbox: Inbox,
 ): void {
   const addressOf = (peer: PeerId) => mesh.paths().find((path) => path.peer === peer)?.address;
-  mesh.serve(ASK_METHOD, async (body, from, signal): Promise<Answer> => {
-    const question = parseQuestion(body);
-    const options = { deadlineMs: QUESTION_DEADLINE_MS, signal };
-    const addresses = await mesh.request(question.peer, ADDRESSES_METHOD, question, options);
-    const seen = { followerAt: addressOf(from), leaderAt: addressOf(question.peer) };
-    return { addresses: addresses as Uint8Array, ...seen };
+  inbox.serve(ASK_LEADER, async (body, from, signal) => {
+    const addresses = await askPeer(mesh, LEADER_ADDRESSES, { peer: body.peer, body, signal });
+    return { addresses, followerAt: addressOf(from), leaderAt: addressOf(body.peer) };
   });
 }

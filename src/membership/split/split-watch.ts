@@ -6,6 +6,8 @@
 import { randomUUID } from 'node:crypto';
 import { networkInterfaces } from 'node:os';
 import { isDeepStrictEqual } from 'node:util';
+import type { Inbox } from '../../actors/messages/inbox.ts';
+import { askPeer } from '../../actors/messages/message.ts';
 import type { Split, SplitState } from '../../contracts/split.ts';
 import type { ValueCipher } from '../../encryption/value-cipher.ts';
 import type { Clock, Timer } from '../../lib/clock.ts';
@@ -14,17 +16,11 @@ import { cidrContains, familyOf } from '../../lib/ip.ts';
 import type { Logger } from '../../lib/logger.ts';
 import type { PathMesh } from '../../mesh/paths.ts';
 import type { Mesh, PeerId, PeerInfo } from '../../mesh/types.ts';
-import {
-  ADDRESSES_METHOD,
-  type Answer,
-  ASK_METHOD,
-  parseQuestion,
-  QUESTION_DEADLINE_MS,
-  type Question,
-} from './protocol.ts';
+import { type Answer, ASK_LEADER, LEADER_ADDRESSES, type Question } from './protocol.ts';
 
 export type SplitWatchComponents = {
-  readonly mesh: Pick<Mesh, 'peers' | 'onPeer' | 'serve' | 'request'> & Pick<PathMesh, 'onPath'>;
+  readonly mesh: Pick<Mesh, 'peers' | 'onPeer' | 'request'> & Pick<PathMesh, 'onPath'>;
+  readonly inbox: Inbox;
   /** True while this node leads with a quorum. */
   readonly leads: () => boolean;
   /** A cipher whose key all replicas share. */
@@ -59,9 +55,9 @@ export class SplitWatch implements Split {
   #isStopped = false;
 
   constructor(components: SplitWatchComponents) {
-    const { mesh } = components;
+    const { mesh, inbox } = components;
     this.#components = components;
-    mesh.serve(ADDRESSES_METHOD, async (body) => this.#answer(parseQuestion(body)));
+    inbox.serve(LEADER_ADDRESSES, (question) => this.#answer(question));
     this.#unfollow = [
       mesh.onPeer(() => this.#schedule()),
       // If the other machine notices a cut first, its relayed link replaces ours without a peer event.
@@ -133,11 +129,12 @@ export class SplitWatch implements Split {
     if (apart === undefined || apart.witnesses.length === 0) return;
     const isCutOff = this.#state.kind === 'cut-off';
     const question: Question = { peer: apart.other.peer, nonce: randomUUID(), isCutOff };
-    const options = { deadlineMs: QUESTION_DEADLINE_MS };
     this.#isAsking = true;
     try {
-      const asked = apart.witnesses.map((one) => mesh.request(one, ASK_METHOD, question, options));
-      const answer = (await Promise.any(asked)) as Answer;
+      const asked = apart.witnesses.map((peer) =>
+        askPeer(mesh, ASK_LEADER, { peer, body: question }),
+      );
+      const answer = await Promise.any(asked);
       const addresses = cipher.decrypt(question.nonce, answer.addresses);
       if (addresses === undefined || !this.#mustAsk() || this.#isStopped) return;
       if (this.#apart()?.other.connected && !this.#isOneSite(answer)) this.#become(WHOLE);
@@ -151,7 +148,7 @@ export class SplitWatch implements Split {
 
   #isOneSite({ followerAt, leaderAt }: Answer): boolean {
     const { isOnLink = isOnHostLink } = this.#components;
-    if (typeof leaderAt !== 'string' || typeof followerAt !== 'string') return false;
+    if (leaderAt === undefined || followerAt === undefined) return false;
     if (leaderAt === followerAt) return true;
     // For IPv4, the follower's address must be local as well. A witness at the leader's site sees
     // the leader's private address, whose range our own site may use too.

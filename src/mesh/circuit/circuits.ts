@@ -10,7 +10,7 @@ import type { Logger } from '../../lib/logger.ts';
 import type { Host } from '../libp2p-host.ts';
 import type { MeshLimits } from '../limits.ts';
 import type { Link } from '../link.ts';
-import type { PeerId, RequestHandler } from '../types.ts';
+import type { PeerId, RequestHandler, RequestRules } from '../types.ts';
 import type { CircuitHost } from './circuit-host.ts';
 
 export type CircuitsComponents = {
@@ -28,7 +28,7 @@ export type CircuitsComponents = {
 
 /** The part of handlers.ts that is used here. */
 type Registrar = {
-  serve(method: string, handler: RequestHandler): void;
+  serve(method: string, handler: RequestHandler, rules: RequestRules): void;
   register(protocol: string, take: (stream: Stream, link: Link) => void): Promise<void>;
 };
 
@@ -52,7 +52,9 @@ export class Circuits {
 
   /** A worker may ask for a circuit, but cannot be the relay of one. */
   async serve(handlers: Registrar): Promise<void> {
-    handlers.serve(OFFER_METHOD, (peer, from) => this.#offer(from, String(peer)));
+    handlers.serve(OFFER_METHOD, (peer, from) => this.#offer(from, String(peer)), {
+      senders: ['replica', 'worker', 'witness'],
+    });
     await handlers.register(HOP_PROTOCOL, (hop, source) => void this.#relay(hop, source));
     await handlers.register(STOP_PROTOCOL, (stop, carrier) => {
       void this.#take(stop, carrier, (host) => host.accept(stop, carrier));

@@ -9,7 +9,7 @@ import type { ThreadCalls } from '../../lib/event-loop/thread-calls.ts';
 import { type Claim, checkClaim, type Refusal } from '../introduction.ts';
 import type { MeshNode } from '../mesh.ts';
 import type { OnDemandPeer } from '../on-demand.ts';
-import type { MeshStream, PeerId } from '../types.ts';
+import type { MeshStream, PeerId, RequestHandler, RequestRules } from '../types.ts';
 import { relayStream, type StreamEnd, StreamTable } from './stream-relay.ts';
 
 /**
@@ -86,10 +86,10 @@ export function relayMesh(mesh: MeshNode, calls: ThreadCalls): void {
     const name = protocol as string;
     mesh.handle(name, hand(name), limitOf(frameBytesMax));
   });
-  calls.listen('mesh.serve', ([method]) => {
-    mesh.serve(method as string, async (body, from, signal) =>
-      decode((await calls.call('mesh.answer', [method, encode(body), from], signal)) as Uint8Array),
-    );
+  calls.listen('mesh.serve', ([method, rules]) => {
+    const handler: RequestHandler = async (body, from, signal) =>
+      decode((await calls.call('mesh.answer', [method, encode(body), from], signal)) as Uint8Array);
+    mesh.serve(method as string, handler, rules as RequestRules);
   });
   calls.serve('mesh.request', async ([peer, method, body, deadlineMs], signal) => {
     const options = { deadlineMs: deadlineMs as number, ...(signal && { signal }) };

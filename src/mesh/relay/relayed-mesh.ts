@@ -19,6 +19,7 @@ import type {
   PeerInfo,
   RequestHandler,
   RequestOptions,
+  RequestRules,
   StreamHandler,
   StreamOptions,
 } from '../types.ts';
@@ -119,10 +120,10 @@ export class RelayedMesh implements JoinableMesh {
     return this.#opened(stream, 'mesh.open', [peer, protocol, deadlineMs, frameBytesMax], signal);
   }
 
-  serve(method: string, handler: RequestHandler): void {
+  serve(method: string, handler: RequestHandler, rules: RequestRules = {}): void {
     if (this.#requestHandlers.has(method)) throw new Error(`${method} has a handler already`);
     this.#requestHandlers.set(method, handler);
-    this.#calls.tell('mesh.serve', method);
+    this.#calls.tell('mesh.serve', method, rules);
   }
 
   async request(

@@ -19,15 +19,22 @@ import {
   type TakeOrder,
   takeImage,
 } from '../../../agents/node/pods/images/take.ts';
+import { askPeer } from '../../actors/messages/message.ts';
 import type { MemberRecord } from '../../data-directory/data-dir.ts';
 import type { ImagesOfNode, NodeImages } from '../../extension/host.ts';
 import { ARCHITECTURE } from '../../lib/architecture.ts';
 import { messageOf, SkeinError } from '../../lib/errors.ts';
-import { finite, listOf, matching } from '../../lib/schema.ts';
 import { memberOfNode, readAllNodes } from '../../membership/members.ts';
 import { serveBlobs } from '../../mesh/blob-stream.ts';
 import type { CommonCore, NodeContext, Shared } from '../context.ts';
-import { FIND, imagesOfReplicas } from './image-sources.ts';
+import {
+  FIND_IMAGE,
+  IMAGES_SHOWN_MAX,
+  LIST_IMAGES,
+  REMOVE_IMAGE,
+  TAKE_IMAGE,
+} from './image-messages.ts';
+import { imagesOfReplicas } from './image-sources.ts';
 
 /**
  * An image in a node's list. Its `id` is the config id, which is the same on all nodes, whatever
@@ -51,34 +58,11 @@ export type LoadedArchive = {
   readonly images: Readonly<Record<string, readonly LoadedImage[]>>;
 };
 
-const LIST = 'images.list';
-const REMOVE = 'images.remove';
-const TAKE = 'images.take';
-const LIST_DEADLINE_MS = 10_000;
-const REMOVE_DEADLINE_MS = 120_000;
-/** Enough for a large image over a slow link. */
-const TAKE_DEADLINE_MS = 3_600_000;
 /**
  * Gossip topic on which new images are announced, so that pods waiting for such an image try again.
  */
 const ARRIVED_TOPIC = 'skein/images/1';
 const NAMES_TOLD_MAX = 100;
-const IMAGES_SHOWN_MAX = 5_000;
-/** The most images that an order may list for one name, counting the name's platform tags. */
-const LOADED_MAX = 8;
-
-/** Only printable ASCII is accepted, because the names are shown in a terminal. */
-const NAME = matching(/^[!-~]{1,4096}$/);
-const IMAGE_LIST = listOf(
-  v.object({ id: NAME, tags: v.array(NAME), digests: v.array(NAME), sizeBytes: finite }),
-  IMAGES_SHOWN_MAX,
-);
-const TAKE_ORDER = v.object({
-  name: v.pipe(v.string(), v.nonEmpty()),
-  anyArchitecture: v.optional(v.boolean()),
-  loaded: v.optional(listOf(v.object({ id: NAME, architecture: v.optional(NAME) }), LOADED_MAX)),
-});
-const WARNED = v.object({ warning: matching(/^[ -~]{1,4096}$/) });
 
 /** Starts sharing images with the other nodes. `sources` defaults to the connected replicas. */
 export function startClusterImages(
@@ -100,7 +84,7 @@ export class ClusterImages implements NodeImages {
   readonly loaded: LoadedImages;
   /** The pending orders to copy an image: which node is copying which image. */
   readonly spreading = new Set<{ readonly node: string; readonly name: string }>();
-  readonly #components: Pick<CommonCore, 'mesh' | 'store'> & Shared;
+  readonly #components: Pick<CommonCore, 'mesh' | 'inbox' | 'store'> & Shared;
   readonly #nodeName: string;
   readonly #stopping = new AbortController();
   /** Caches the architectures by image id, as of the last listing. */
@@ -108,11 +92,11 @@ export class ClusterImages implements NodeImages {
   #onArrived: (names: readonly string[]) => void = () => {};
 
   constructor(
-    { core: { mesh, store }, config, paths, shared, runtime, imageStore }: NodeContext<CommonCore>,
+    { core, config, paths, shared, runtime, imageStore }: NodeContext<CommonCore>,
     sources?: ImagePeers,
   ) {
     const { clock, random, log } = shared;
-    this.#components = { ...shared, mesh, store };
+    this.#components = { ...shared, mesh: core.mesh, inbox: core.inbox, store: core.store };
     this.#nodeName = config.nodeName;
     this.imageStore = imageStore;
     this.disk = (signal) => imageDisk(runtime, signal);
@@ -138,14 +122,14 @@ export class ClusterImages implements NodeImages {
 
   /** Starts serving other nodes. */
   start(): void {
-    const { mesh, clock } = this.#components;
-    mesh.serve(FIND.replica.method, async (body, _from, signal) => {
-      return (await this.nodes.offerToPeer(nameIn(body), signal)) ?? null;
+    const { mesh, inbox, clock } = this.#components;
+    inbox.serve(FIND_IMAGE, async ({ name }, _from, signal) => {
+      return (await this.nodes.offerToPeer(name, signal)) ?? null;
     });
-    mesh.serve(LIST, (_body, _from, signal) => this.#own(signal));
-    mesh.serve(REMOVE, (body, _from, signal) => this.#remove(nameIn(body), signal));
-    mesh.serve(TAKE, (body, _from, signal) =>
-      takeImage({ store: this.imageStore, peers: this.nodes }, takeOrderIn(body), signal),
+    inbox.serve(LIST_IMAGES, (_body, _from, signal) => this.#own(signal));
+    inbox.serve(REMOVE_IMAGE, ({ name }, _from, signal) => this.#remove(name, signal));
+    inbox.serve(TAKE_IMAGE, (order, _from, signal) =>
+      takeImage({ store: this.imageStore, peers: this.nodes }, order, signal),
     );
     serveBlobs(mesh, this.nodes.own, clock);
     void this.nodes.run();
@@ -161,10 +145,9 @@ export class ClusterImages implements NodeImages {
     return this.#onEveryNode(async (peer) => {
       const images =
         peer === undefined
-          ? await this.#own(AbortSignal.timeout(LIST_DEADLINE_MS))
-          : await mesh.request(peer, LIST, {}, { deadlineMs: LIST_DEADLINE_MS });
-      if (v.is(IMAGE_LIST, images)) return { images };
-      throw new SkeinError('data-damaged', 'its answer is malformed');
+          ? await this.#own(AbortSignal.timeout(LIST_IMAGES.deadlineMs))
+          : await askPeer(mesh, LIST_IMAGES, { peer });
+      return { images };
     });
   }
 
@@ -175,9 +158,9 @@ export class ClusterImages implements NodeImages {
 
   /** As `remove`, on one node. An undefined `peer` means this node. */
   async removeAt(peer: MemberRecord['peer'] | undefined, name: string): Promise<Removal> {
-    if (peer === undefined) return this.#remove(name, AbortSignal.timeout(REMOVE_DEADLINE_MS));
-    const options = { deadlineMs: REMOVE_DEADLINE_MS };
-    return (await this.#components.mesh.request(peer, REMOVE, { name }, options)) as Removal;
+    return peer === undefined
+      ? this.#remove(name, AbortSignal.timeout(REMOVE_IMAGE.deadlineMs))
+      : askPeer(this.#components.mesh, REMOVE_IMAGE, { peer, body: { name } });
   }
 
   /**
@@ -260,10 +243,9 @@ export class ClusterImages implements NodeImages {
     if (member === undefined) throw new SkeinError('config-invalid', `there is no node "${node}"`);
     const order = { node, name: take.name };
     this.spreading.add(order);
-    const answer = await mesh
-      .request(member.peer, TAKE, take, { deadlineMs: TAKE_DEADLINE_MS })
-      .finally(() => this.spreading.delete(order));
-    return v.is(WARNED, answer) ? { warning: answer.warning } : {};
+    return askPeer(mesh, TAKE_IMAGE, { peer: member.peer, body: take }).finally(() =>
+      this.spreading.delete(order),
+    );
   }
 
   #remove(name: string, signal: AbortSignal): Promise<Removal> {
@@ -322,16 +304,9 @@ export class ClusterImages implements NodeImages {
 
 const plainNames = (names: readonly string[]): string[] => [...new Set(names.map(plainName))];
 
-/** Returns the name in a request's body. Throws data-damaged without one. */
-export function nameIn(body: unknown): string {
-  const { name } = (body ?? {}) as { readonly name?: unknown };
-  if (typeof name === 'string' && name !== '') return name;
-  throw new SkeinError('data-damaged', 'an image was asked for without a name');
-}
-
-/** Returns the order in a request's body. Throws config-invalid if it is malformed. */
+/** Returns the order in the body of a user's request. Throws config-invalid if it is malformed. */
 export function takeOrderIn(body: unknown): TakeOrder {
-  const order = v.safeParse(TAKE_ORDER, body);
+  const order = v.safeParse(TAKE_IMAGE.body, body);
   if (order.success) return order.output;
   throw new SkeinError(
     'config-invalid',

@@ -20,7 +20,6 @@ import { createJournalController } from '../../diagnostics/index.ts';
 import { trustBundle } from '../../encryption/key-set.ts';
 import type { ReplicaParts } from '../../extension/feature.ts';
 import type { ReplicaFeatures } from '../../extension/load.ts';
-import { OrderSender } from '../../extension/orders/sender.ts';
 import { nthAddress } from '../../lib/ip.ts';
 import type { ClockComparison } from '../../membership/clocks/clock-comparison.ts';
 import { clusterAddressesOf, followClusterAddresses } from '../../membership/cluster-addresses.ts';
@@ -31,6 +30,7 @@ import { cidrsOf } from '../../settings/cluster-cidrs.ts';
 import type { NodeContext } from '../context.ts';
 import { certificateSigner } from '../serving/certificates.ts';
 import { mayOldReleaseLead } from './old-leaders.ts';
+import { createOrderSender } from './order-sender.ts';
 
 export type ControllerComponents = {
   readonly actors: ActorSystem;
@@ -123,7 +123,7 @@ export function startControllers(
   });
   const ownTerm = () =>
     consensus.status().role === 'leader' ? core.state.fenceTerm(CLUSTER_FENCE) : undefined;
-  const orders = new OrderSender({ mesh: core.mesh, store, ownTerm });
+  const orders = createOrderSender({ ...core, ownTerm });
   const leader = { deps, orders, customMetrics: components.customMetrics };
   stops.add('controllers', () => host.stop());
   for (const { name, behaviour } of [

@@ -1,10 +1,10 @@
 /** Builds the host object through which features use a node, for both replicas and workers. */
 
 import type { NodeAgents } from '../../../agents/node/index.ts';
+import { OrderReceiver } from '../../actors/orders/receiver.ts';
 import type { ActorSystem } from '../../actors/types.ts';
 import type { NodeExtension } from '../../extension/feature.ts';
 import type { NodeBasics, NodeHost } from '../../extension/host.ts';
-import { OrderReceiver } from '../../extension/orders/receiver.ts';
 import { readMembers } from '../../membership/members.ts';
 import { readBarrierUnless } from './pod-ports.ts';
 
@@ -23,7 +23,7 @@ export function nodeHost<Context extends NodeBasics>(
   context: Context,
   { actors, created, cutOff, ...parts }: Sources,
 ): Context & NodeHost {
-  const { mesh, store } = context.core;
+  const { mesh, inbox, store } = context.core;
   const isReplica = (from: string) => readMembers(store).some(({ peer }) => peer === from);
   const readBarrier = readBarrierUnless(cutOff, store);
   const { pods, runningPods: running, spareBytes } = created;
@@ -32,7 +32,7 @@ export function nodeHost<Context extends NodeBasics>(
     ...context,
     ...parts,
     client: parts.agentDeps.client,
-    orders: new OrderReceiver({ mesh, actors, isReplica }, 'node'),
+    orders: new OrderReceiver({ mesh, inbox, actors, isReplica }, 'node'),
     pods: { streams, logs, holdDown, readBarrier, running, spareBytes },
   };
 }

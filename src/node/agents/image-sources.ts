@@ -1,23 +1,16 @@
 /** The replicas as the sources of images, for another replica or for a worker. */
 
-import type { ImagePeers, Offer } from '../../../agents/node/pods/images/peer-images.ts';
+import type { ImagePeers } from '../../../agents/node/pods/images/peer-images.ts';
+import { askPeer } from '../../actors/messages/message.ts';
 import type { Clock } from '../../lib/clock.ts';
 import { SkeinError } from '../../lib/errors.ts';
 import { readMembers } from '../../membership/members.ts';
 import { remoteBlobs } from '../../mesh/blob-stream.ts';
 import type { Mesh } from '../../mesh/types.ts';
 import type { StoreReader } from '../../store/types.ts';
+import { FIND_IMAGE, WORKER_FIND_IMAGE } from './image-messages.ts';
 
 type Components = { readonly mesh: Mesh; readonly store: StoreReader; readonly clock: Clock };
-
-/**
- * The request that asks a replica for an image, by the role of the asker. A worker's deadline is
- * longer because it has to connect first.
- */
-export const FIND = {
-  replica: { method: 'images.find', deadlineMs: 2_000 },
-  worker: { method: 'worker.images.find', deadlineMs: 2_500 },
-} as const;
 
 /**
  * Returns the replicas as image sources. A replica asks only the replicas that are connected. A
@@ -25,9 +18,9 @@ export const FIND = {
  */
 export function imagesOfReplicas(
   { mesh, store, clock }: Components,
-  asker: keyof typeof FIND,
+  asker: 'replica' | 'worker',
 ): ImagePeers {
-  const { method, deadlineMs } = FIND[asker];
+  const find = asker === 'worker' ? WORKER_FIND_IMAGE : FIND_IMAGE;
   const asked = () => {
     if (asker === 'worker') return readMembers(store);
     const reached = new Set(mesh.peers().flatMap((one) => (one.connected ? one.peer : [])));
@@ -37,8 +30,8 @@ export function imagesOfReplicas(
     async ask(name, signal) {
       const answers = await Promise.allSettled(
         asked().map(async ({ node, peer }) => {
-          const offer = await mesh.request(peer, method, { name }, { deadlineMs, signal });
-          return offer === null ? [] : [{ ...(offer as Omit<Offer, 'node'>), node }];
+          const offer = await askPeer(mesh, find, { peer, body: { name }, signal });
+          return offer === null ? [] : [{ ...offer, node }];
         }),
       );
       return answers.flatMap((one) => (one.status === 'fulfilled' ? one.value : []));

@@ -1,11 +1,14 @@
 /** The port through which node agents see the member records and the mesh. */
 
+import * as v from 'valibot';
 import {
+  type AgentMessage,
   type Members,
   type MeshLink,
   restAfterNodesMs,
 } from '../../../agents/node/common/members.ts';
 import { WIREGUARD_PORTS } from '../../../agents/node/network/encryption.ts';
+import { askPeer, declareMessage, parseMessage, UNCHECKED } from '../../actors/messages/message.ts';
 import type { Client } from '../../client/types.ts';
 import { dataPaths } from '../../data-directory/data-dir.ts';
 import type { Clock } from '../../lib/clock.ts';
@@ -25,7 +28,6 @@ import { followOutOfReach } from '../../membership/out-of-reach.ts';
 import { SERVICE_CIDRS_PREFIX } from '../../membership/service-ranges.ts';
 import { readWorkers, WORKERS_PREFIX } from '../../membership/worker-records.ts';
 import type { PeerPath } from '../../mesh/paths.ts';
-import type { RequestOptions } from '../../mesh/types.ts';
 import { splitHostPort } from '../../settings/setting-readers.ts';
 import type { NodeConfig } from '../../settings/settings.ts';
 import type { Gateway } from '../../workers/replica/gateway.ts';
@@ -47,34 +49,42 @@ export type MembersComponents = {
   readonly clock: Clock;
 };
 
-const RELAY_METHOD = 'worker.relay';
-const RELAY_DEADLINE_MS = 30_000;
+type Served = { readonly message: AgentMessage; readonly handler: Parameters<Members['serve']>[1] };
+
+/** Makes a worker's replica send an `AgentMessage` to `node`, and return the answer. */
+export const RELAY = declareMessage({
+  method: 'worker.relay',
+  senders: ['worker'],
+  body: v.object({ node: v.string(), method: v.string() }),
+  answer: UNCHECKED,
+  deadlineMs: 30_000,
+});
 
 /** Create one for each node. */
 export function membersPort(
   { core, client, clock, hasLeader, split, ownApi, uplink, gateway }: MembersComponents,
   config: NodeConfig,
 ): Members {
-  const { store, mesh, cluster, nodeAddresses, site } = core;
+  const { store, mesh, inbox, cluster, nodeAddresses, site } = core;
   const addresses = clusterAddressesOf(store, { ...config, nodeAddresses, site }, cluster);
-  // The current handler of each method. The mesh accepts only one handler per method, but an agent
-  // registers a new handler at each restart.
-  const handlers = new Map<string, Parameters<Members['serve']>[1]>();
-  const ask = async (node: string, method: string, body: object, options: RequestOptions) => {
+  // The current handler of each method. The inbox accepts only one handler per message, but an
+  // agent registers a new handler at each restart.
+  const served = new Map<string, Served>();
+  const peerOf = (node: string) => {
     const peer = memberOfNode(store, node)?.peer;
     if (peer === undefined) throw new SkeinError('peer-unreachable', `${node} is no member`);
-    return mesh.request(peer, method, body, options);
+    return peer;
   };
   if (gateway !== undefined) {
-    mesh.serve(RELAY_METHOD, async (body, from, signal) => {
-      const { node, method } = (body ?? {}) as Record<string, unknown>;
-      // Relay only the methods of node agents. Any other method would run with this replica's
-      // rights.
-      if (typeof method !== 'string' || !handlers.has(method)) {
+    inbox.serve(RELAY, ({ node, method }, from, signal) => {
+      // Relay only the messages of node agents. Any other message would be sent with this
+      // replica's rights.
+      const { message } = served.get(method) ?? {};
+      if (message === undefined) {
         throw new SkeinError('not-admitted', `${method} is not open to workers`);
       }
-      const asker = gateway.workerOf(from).node;
-      return ask(String(node), method, { asker }, { deadlineMs: RELAY_DEADLINE_MS, signal });
+      const body = { asker: gateway.workerOf(from).node };
+      return askPeer(mesh, message, { peer: peerOf(node), body, signal });
     });
   }
   return {
@@ -119,17 +129,22 @@ export function membersPort(
     hasLeader,
     split,
     ownApi,
-    serve(method, handler) {
-      if (!handlers.has(method)) {
-        mesh.serve(method, async (body, from, signal) => {
-          const { asker = memberOfPeer(store, from)?.node ?? '' } = body as { asker?: string };
-          return handlers.get(method)?.(asker, signal);
-        });
+    serve(message, handler) {
+      const { method } = message;
+      if (!served.has(method)) {
+        inbox.serve(message as AgentMessage, ({ asker }, from, signal) =>
+          served.get(method)?.handler(asker ?? memberOfPeer(store, from)?.node ?? '', signal),
+        );
       }
-      handlers.set(method, handler);
+      served.set(method, { message, handler });
     },
-    request: (node, method, options) =>
-      uplink?.request(RELAY_METHOD, { node, method }, options) ?? ask(node, method, {}, options),
+    async request(node, message, signal) {
+      if (uplink === undefined)
+        return askPeer(mesh, message, { peer: peerOf(node), body: {}, signal });
+      const { method, deadlineMs } = message;
+      const answer = await uplink.request(RELAY, { body: { node, method }, deadlineMs, signal });
+      return parseMessage(message.answer, answer, `the answer to ${method}`);
+    },
     async identity() {
       const { loadIdentity } = await import('../../mesh/identity.ts');
       const { signText, verifyText } = await import('../../mesh/signatures.ts');

@@ -1,18 +1,23 @@
 /** Connects the readers of node Leases on any node with the controller on the leader. */
 
+import * as v from 'valibot';
 import { LeaseReaders } from '../../../agents/cluster/node-leases/lease-readers.ts';
 import type { LeaseRequests } from '../../../agents/cluster/node-leases/node-leases-controller.ts';
+import type { Inbox } from '../../actors/messages/inbox.ts';
+import { askPeer, declareMessage, NO_BODY } from '../../actors/messages/message.ts';
 import type { Consensus } from '../../consensus/types.ts';
 import { QUIET_LEVEL } from '../../consensus/versions.ts';
 import type { NodeLeaseReaders } from '../../contracts/node-leases.ts';
 import type { Clock } from '../../lib/clock.ts';
 import { SkeinError } from '../../lib/errors.ts';
 import type { Logger } from '../../lib/logger.ts';
+import { count, finite, type Infer } from '../../lib/schema.ts';
 import type { Mesh } from '../../mesh/types.ts';
 import type { Revision, Store } from '../../store/types.ts';
 
 export type NodeLeasesComponents = {
-  readonly mesh: Pick<Mesh, 'self' | 'serve' | 'request'>;
+  readonly mesh: Pick<Mesh, 'self' | 'request'>;
+  readonly inbox: Inbox;
   readonly consensus: Pick<Consensus, 'status' | 'levels'>;
   readonly store: Pick<Store, 'revision' | 'waitForRevision'>;
   readonly clock: Clock;
@@ -22,10 +27,17 @@ export type NodeLeasesComponents = {
 /** `readers` is for the API server, `requests` for the controller. */
 export type NodeLeases = { readonly readers: NodeLeaseReaders; readonly requests: LeaseRequests };
 
-type Renewed = { readonly revision: Revision; readonly nextInMs: number };
+type Renewed = Infer<typeof RENEW_LEASES.answer>;
 
-const RENEW_METHOD = 'node-leases.renew';
-const DEADLINE_MS = 3000;
+/** Makes the leader renew the Leases. The answer has the revision that includes the renewal. */
+export const RENEW_LEASES = declareMessage({
+  method: 'node-leases.renew',
+  senders: ['replica'],
+  body: NO_BODY,
+  answer: v.object({ revision: count, nextInMs: finite }),
+  deadlineMs: 3000,
+});
+
 /**
  * How long a reader's node waits before it asks again. RECHECK_MS applies while the feature level
  * is so low that the leader renews Leases without being asked; NO_LEASES_MS applies if the leader
@@ -39,7 +51,7 @@ export function connectNodeLeases(
   components: NodeLeasesComponents,
   leaseDurationSeconds: number,
 ): NodeLeases {
-  const { mesh, consensus, store } = components;
+  const { mesh, inbox, consensus, store } = components;
   let controller:
     | { readonly renew: () => Promise<number>; readonly signal: AbortSignal }
     | undefined;
@@ -58,15 +70,15 @@ export function connectNodeLeases(
     if (!areSent()) return RECHECK_MS;
     const { leader } = consensus.status();
     if (leader === undefined) throw new SkeinError('no-leader', 'no leader is known');
-    const limits = { deadlineMs: DEADLINE_MS, signal };
+    const limits = { deadlineMs: RENEW_LEASES.deadlineMs, signal };
     const asked =
-      leader === mesh.self ? renewHere() : mesh.request(leader, RENEW_METHOD, null, limits);
-    const { revision, nextInMs } = (await asked) as Renewed;
-    await store.waitForRevision(revision, limits);
+      leader === mesh.self ? renewHere() : askPeer(mesh, RENEW_LEASES, { peer: leader, signal });
+    const { revision, nextInMs } = await asked;
+    await store.waitForRevision(revision as Revision, limits);
     return nextInMs;
   }
 
-  mesh.serve(RENEW_METHOD, renewHere);
+  inbox.serve(RENEW_LEASES, renewHere);
   return {
     readers: new LeaseReaders({ ...components, requestRenewal }),
     requests: {

@@ -7,6 +7,7 @@
 import { digestTag, imagesOf } from '../../../agents/node/pods/images/names.ts';
 import { CARRIED_TAG } from '../../../agents/node/pods/images/peer-images.ts';
 import { platformTag, platformTags } from '../../../agents/node/pods/images/platforms.ts';
+import type { Inbox } from '../../actors/messages/inbox.ts';
 import type { BlobSource } from '../../contracts/blobs.ts';
 import type { Clock } from '../../lib/clock.ts';
 import { SkeinError } from '../../lib/errors.ts';
@@ -15,11 +16,12 @@ import type { Mesh, PeerId } from '../../mesh/types.ts';
 import { canonicalName } from '../../resources/core/pod/image-name.ts';
 import { MIRROR_ANNOTATION } from '../../resources/core/pod/validation/pod-annotations.ts';
 import type { Gateway } from '../../workers/replica/gateway.ts';
-import { type ClusterImages, nameIn } from './cluster-images.ts';
-import { FIND } from './image-sources.ts';
+import type { ClusterImages } from './cluster-images.ts';
+import { WORKER_FIND_IMAGE } from './image-messages.ts';
 
 export type WorkerImagesComponents = {
   readonly mesh: Mesh;
+  readonly inbox: Inbox;
   readonly clock: Clock;
   readonly gateway: Pick<Gateway, 'workerOf' | 'podsOf'>;
   readonly images: Pick<ClusterImages, 'imageStore' | 'spreading'> & {
@@ -29,10 +31,9 @@ export type WorkerImagesComponents = {
 
 /** On a replica: offers its images to workers. */
 export function serveWorkerImages(components: WorkerImagesComponents): void {
-  const { mesh, clock, images } = components;
-  mesh.serve(FIND.worker.method, async (body, from, signal) => {
+  const { mesh, inbox, clock, images } = components;
+  inbox.serve(WORKER_FIND_IMAGE, async ({ name }, from, signal) => {
     const mayRead = permissionOf(components, from);
-    const name = nameIn(body);
     // For an image that a Bundle carries, also try the amd64 platform tag. A worker of release
     // 0.4.0 does not ask for platform tags, and may still be running, since the feature level does
     // not wait for workers.

@@ -6,17 +6,22 @@
  */
 
 import { isIP, type Socket } from 'node:net';
+import * as v from 'valibot';
+import type { Inbox } from '../../actors/messages/inbox.ts';
+import { askPeer, declareMessage, UNCHECKED } from '../../actors/messages/message.ts';
 import type { Clock, Timer } from '../../lib/clock.ts';
 import { messageOf } from '../../lib/errors.ts';
 import { familyOf, unmappedIp } from '../../lib/ip.ts';
 import type { TcpConnection } from '../../lib/linux/tcp-tickle.ts';
 import type { Logger } from '../../lib/logger.ts';
+import { count, listOf } from '../../lib/schema.ts';
 import type { Mesh, PeerId } from '../../mesh/types.ts';
 
 type End = TcpConnection['client'];
 
 export type AddressClientsComponents = {
-  readonly mesh: Pick<Mesh, 'serve' | 'request' | 'peers' | 'onPeer'>;
+  readonly mesh: Pick<Mesh, 'request' | 'peers' | 'onPeer'>;
+  readonly inbox: Inbox;
   readonly clock: Clock;
   readonly log: Logger;
   /** The cluster's API address; null without one. */
@@ -26,16 +31,29 @@ export type AddressClientsComponents = {
   readonly tickle: (connections: readonly TcpConnection[]) => Promise<void>;
 };
 
-/** Its body is the list of all clients. Release 0.5.0 refuses the method, which does no harm. */
-const CLIENTS_METHOD = 'api.address-clients';
 /** Changes are sent this much later, by when most connections without a watch have ended. */
 const SHARE_DELAY_MS = 1000;
-const SHARE_DEADLINE_MS = 5000;
 /** Only the oldest connections are shared, in about 40 bytes each. */
 const CLIENTS_MAX = 4096;
 /** Tickles are repeated: they can be lost, and the address may move only after the first. */
 const TICKLE_ROUNDS = 8;
 const TICKLE_PAUSE_MS = 1000;
+
+const IP = v.pipe(
+  v.string(),
+  v.check((ip) => isIP(ip) !== 0 && !ip.includes('%')),
+);
+const END = v.object({ ip: IP, port: v.pipe(count, v.maxValue(0xffff)) });
+
+/** Lists all clients of the sender. Release 0.5.0 refuses the message, which does no harm. */
+export const ADDRESS_CLIENTS = declareMessage({
+  method: 'api.address-clients',
+  senders: ['replica'],
+  body: listOf(END, CLIENTS_MAX),
+  answer: UNCHECKED,
+  deadlineMs: 5000,
+  bytesMax: 512 * 1024,
+});
 
 /** One for each replica. It does nothing while no client is connected to the address. */
 export class AddressClients {
@@ -50,12 +68,9 @@ export class AddressClients {
   #isStopped = false;
 
   constructor(components: AddressClientsComponents) {
-    const { mesh } = components;
+    const { mesh, inbox } = components;
     this.#components = components;
-    mesh.serve(CLIENTS_METHOD, async (body, from) => {
-      this.#ofPeers.set(from, Array.isArray(body) ? body.slice(0, CLIENTS_MAX).filter(isEnd) : []);
-      return null;
-    });
+    inbox.serve(ADDRESS_CLIENTS, (clients, from) => void this.#ofPeers.set(from, clients));
     this.#unfollow = mesh.onPeer(({ kind, peer }) => {
       if (kind === 'disconnected') {
         this.#tickle(this.#ofPeers.get(peer) ?? [], TICKLE_ROUNDS);
@@ -72,6 +87,8 @@ export class AddressClients {
     const address = this.#components.address()?.address;
     if (address === undefined || unmappedIp(socket.localAddress ?? '') !== address) return;
     const client = { ip: unmappedIp(socket.remoteAddress ?? ''), port: socket.remotePort ?? 0 };
+    // A client with a link-local address, which has a zone, cannot be reached from another machine.
+    if (!v.is(END, client)) return;
     this.#own.add(client);
     this.#shareLater();
     socket.once('close', () => {
@@ -102,11 +119,9 @@ export class AddressClients {
     if (text === this.#shared) return;
     this.#shared = text;
     for (const peer of this.#replicas()) {
-      mesh
-        .request(peer, CLIENTS_METHOD, clients, { deadlineMs: SHARE_DEADLINE_MS })
-        .catch((error) => {
-          log.debug({ peer, error: messageOf(error) }, "the API address's clients were not shared");
-        });
+      askPeer(mesh, ADDRESS_CLIENTS, { peer, body: clients }).catch((error) => {
+        log.debug({ peer, error: messageOf(error) }, "the API address's clients were not shared");
+      });
     }
   }
 
@@ -140,15 +155,4 @@ export class AddressClients {
     });
     this.#timers.add(timer);
   }
-}
-
-function isEnd(value: unknown): value is End {
-  const { ip, port } = (value ?? {}) as Partial<End>;
-  return (
-    typeof ip === 'string' &&
-    isIP(ip) !== 0 &&
-    !ip.includes('%') &&
-    port === Number(port) >>> 0 &&
-    port <= 0xffff
-  );
 }

@@ -18,13 +18,14 @@ export function watchOwnApi({ core, shared, stops }: NodeContext): ApiFitness {
 
 /** Sends clients away while `server` is unfit, and takes over those of a lost replica's address. */
 export function moveApiClients(
-  { core: { mesh, store }, shared: { clock, log }, stops }: NodeContext,
+  { core: { mesh, inbox, store }, shared: { clock, log }, stops }: NodeContext,
   fitness: ApiFitness,
   server: Pick<Listener, 'shed' | 'onConnection'>,
 ): void {
   fitness.onShed(() => server.shed());
   const clients = new AddressClients({
     mesh,
+    inbox,
     clock,
     log,
     address: () => readApiNames(store).endpoint,

@@ -6,6 +6,7 @@
 import * as v from 'valibot';
 import type { ContainerRuntime } from '../../../agents/node/pods/ports.ts';
 import { UsageCollector } from '../../../agents/node/pods/usage/collector.ts';
+import { anyRecord, askPeer, declareMessage, NO_BODY } from '../../actors/messages/message.ts';
 import type { ClusterUsage, NodeUsage } from '../../contracts/usage.ts';
 import type { MemberRecord } from '../../data-directory/data-dir.ts';
 import type { Clock } from '../../lib/clock.ts';
@@ -18,14 +19,20 @@ import { objectKey } from '../../store/keys.ts';
 import type { StoreReader } from '../../store/types.ts';
 import type { CommonCore } from '../context.ts';
 
-export type ClusterUsageComponents = Pick<CommonCore, 'mesh' | 'store'> & {
+export type ClusterUsageComponents = Pick<CommonCore, 'mesh' | 'inbox' | 'store'> & {
   readonly clock: Clock;
   readonly runtime: ContainerRuntime;
 };
 
-const USAGE_METHOD = 'node.usage';
-/** A node's first measurement takes a second. */
-const ASK_DEADLINE_MS = 3000;
+/** Returns the usage of a node and its pods. That of an untrusted worker must fit NODE_USAGE. */
+export const OWN_USAGE = declareMessage({
+  method: 'node.usage',
+  senders: ['replica'],
+  body: NO_BODY,
+  answer: anyRecord<NodeUsage>(),
+  // A node's first measurement takes a second.
+  deadlineMs: 3000,
+});
 
 const below = (limit: number) => v.pipe(amount, v.ltValue(limit));
 /** Larger figures would be written with an exponent, which is no valid quantity or duration. */
@@ -42,15 +49,14 @@ const NODE_USAGE = v.object({
 
 /** Starts serving other nodes, and returns the client for their usage. */
 export function serveUsage(
-  { mesh, store, clock, runtime }: ClusterUsageComponents,
+  { mesh, inbox, store, clock, runtime }: ClusterUsageComponents,
   { nodeName }: Pick<NodeConfig, 'nodeName'>,
 ): ClusterUsage {
   const collector = new UsageCollector({ runtime, clock }, nodeName);
-  mesh.serve(USAGE_METHOD, () => collector.usage());
+  inbox.serve(OWN_USAGE, () => collector.usage());
   const ask = async ({ peer, node }: MemberRecord): Promise<NodeUsage> => {
     if (peer === mesh.self) return collector.usage();
-    const options = { deadlineMs: ASK_DEADLINE_MS };
-    const usage = (await mesh.request(peer, USAGE_METHOD, {}, options)) as NodeUsage;
+    const usage = await askPeer(mesh, OWN_USAGE, { peer });
     return workerOfNode(store, node)?.trusted === false ? confined(store, node, usage) : usage;
   };
   return async (node) => {

@@ -10,10 +10,11 @@ export function compareAccess(
   { core, config, shared, stops }: NodeContext,
   { meanings }: FollowedFiles,
 ) {
-  const { mesh, store, cluster } = core;
+  const { mesh, inbox, store, cluster } = core;
   const comparison: AccessComparison = new AccessComparison({
     clock: shared.clock,
     mesh,
+    inbox,
     nodeOf: (peer) => memberOfPeer(store, peer)?.node,
     own: meanings.digests(config, cluster.clusterId, () => comparison.announce()),
   });

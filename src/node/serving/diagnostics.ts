@@ -19,9 +19,12 @@ import { apiServers, type ServerSources } from './console.ts';
 
 /** Starts before the verbs, which record evictions. */
 export function startNodeJournal({ core, config, shared, stops }: NodeContext): Journal {
-  const { mesh, consensus, store } = core;
+  const { mesh, inbox, consensus, store } = core;
   const members = () => readMembers(store);
-  const { journal, stop } = startJournal({ ...shared, mesh, consensus, members }, config.nodeName);
+  const { journal, stop } = startJournal(
+    { ...shared, mesh, inbox, consensus, members },
+    config.nodeName,
+  );
   stops.add('journal', async () => stop());
   return journal;
 }
@@ -38,12 +41,13 @@ export function startNodeDiagnostics(
       'client' | 'streamsFor' | 'lastLines' | 'journal' | 'actors' | 'status' | 'podPaths' | 'why'
     >,
 ): Diagnostics {
-  const { mesh, consensus, store, cluster, nodeAddresses, site } = core;
+  const { mesh, inbox, consensus, store, cluster, nodeAddresses, site } = core;
   const { clock, random, log } = shared;
   const diagnostics = startDiagnostics(
     {
       ...sources,
       mesh,
+      inbox,
       consensus,
       store,
       clock,

@@ -17,12 +17,13 @@ export async function keepKeys(
 ): Promise<KeyRotation> {
   const certificates = await keepCertificatesFresh({ ...shared, core, api, client }, config);
   stops.add('certificate renewal', () => certificates.stop());
-  const { store, keyring, mesh, consensus } = core;
+  const { store, keyring, mesh, inbox, consensus } = core;
   const rotation = new KeyRotation({
     ...shared,
     store,
     keyring,
     mesh,
+    inbox,
     consensus,
     encryption: core.state.encryption,
     publicKeyOf: exchangeKeyOfPeer,

@@ -43,7 +43,7 @@ export async function openLocalApi(
   const audit = await auditLogOf({ ...shared, followed }, config);
   // Closed after the API, so that its last requests are audited as well.
   if (audit !== undefined) stops.add('audit log', () => audit.close());
-  const usage = serveUsage({ mesh, store, clock, runtime }, config);
+  const usage = serveUsage({ ...core, clock, runtime }, config);
   const isUnreachable = (nodeName: string) =>
     mesh
       .peers()

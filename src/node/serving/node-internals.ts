@@ -4,58 +4,96 @@
  */
 
 import { totalmem } from 'node:os';
-import type { LogPart, NodeDetails, NodeInternals } from '../../contracts/node-details.ts';
+import * as v from 'valibot';
+import { anyRecord, askPeer, declareMessage, NO_BODY } from '../../actors/messages/message.ts';
+import type { NodeDetails, NodeInternals } from '../../contracts/node-details.ts';
 import { LOG_DIRECTORY, readHostLog } from '../../host/host-logs.ts';
 import { SkeinError } from '../../lib/errors.ts';
 import type { Registry } from '../../lib/metrics.ts';
+import { bytes, count } from '../../lib/schema.ts';
 import { memberOfNode } from '../../membership/members.ts';
 import { kubeletConfiguration } from '../../settings/kubelet-configuration.ts';
 import type { NodeConfig } from '../../settings/settings.ts';
 import type { CommonCore } from '../context.ts';
 
-export type NodeInternalsComponents = Pick<CommonCore, 'mesh' | 'store'> & {
+export type NodeInternalsComponents = Pick<CommonCore, 'mesh' | 'inbox' | 'store'> & {
   readonly details: () => Promise<NodeDetails>;
   readonly metrics: Registry;
 };
 
-const DETAILS = 'node.details';
-const METRICS = 'node.metrics';
-const PROBES = 'node.probes';
-const CONFIGURATION = 'node.configuration';
-const LOG = 'node.log';
-const ASK_DEADLINE_MS = 8_000;
+const KUBELET_DATA = { senders: ['replica'], body: NO_BODY, deadlineMs: 8_000 } as const;
 
-type LogQuestion = { readonly path: string; readonly offset: number };
+export const NODE_DETAILS = declareMessage({
+  ...KUBELET_DATA,
+  method: 'node.details',
+  answer: anyRecord<NodeDetails>(),
+});
+
+export const KUBELET_METRICS = declareMessage({
+  ...KUBELET_DATA,
+  method: 'node.metrics',
+  answer: v.string(),
+});
+
+export const PROBE_METRICS = declareMessage({ ...KUBELET_METRICS, method: 'node.probes' });
+
+export const KUBELET_CONFIGURATION = declareMessage({
+  ...KUBELET_DATA,
+  method: 'node.configuration',
+  answer: anyRecord(),
+});
+
+/** Reads a file or directory below the node's log directory. The answer is a `LogPart`. */
+export const HOST_LOG = declareMessage({
+  ...KUBELET_DATA,
+  method: 'node.log',
+  body: v.object({ path: v.string(), offset: count }),
+  answer: v.variant('kind', [
+    v.object({ kind: v.literal('absent') }),
+    v.object({ kind: v.literal('directory'), names: v.array(v.string()) }),
+    v.object({ kind: v.literal('file'), bytes }),
+  ]),
+});
 
 /** Starts serving other nodes, and returns the client for their data. */
 export function serveNodeInternals(
-  { mesh, store, details, metrics }: NodeInternalsComponents,
+  { mesh, inbox, store, details, metrics }: NodeInternalsComponents,
   config: NodeConfig,
 ): NodeInternals {
-  const answers: Readonly<Record<string, (question: unknown) => Promise<unknown>>> = {
-    [DETAILS]: details,
-    [METRICS]: async () => [...(await metrics.page('kubelet'))].join(''),
-    [PROBES]: async () => [...(await metrics.page('probes'))].join(''),
-    [CONFIGURATION]: async () => kubeletConfiguration(config, totalmem()),
-    [LOG]: (question) => {
-      const { path, offset } = question as LogQuestion;
-      return readHostLog(LOG_DIRECTORY, String(path), Number(offset));
-    },
+  const own = {
+    page: async (name: 'kubelet' | 'probes') => [...(await metrics.page(name))].join(''),
+    configuration: () => kubeletConfiguration(config, totalmem()),
+    log: (path: string, offset: number) => readHostLog(LOG_DIRECTORY, path, offset),
   };
-  for (const [method, answer] of Object.entries(answers)) mesh.serve(method, answer);
-  const ask = async (node: string, method: string, question: object): Promise<unknown> => {
+  inbox.serve(NODE_DETAILS, () => details());
+  inbox.serve(KUBELET_METRICS, () => own.page('kubelet'));
+  inbox.serve(PROBE_METRICS, () => own.page('probes'));
+  inbox.serve(KUBELET_CONFIGURATION, own.configuration);
+  inbox.serve(HOST_LOG, ({ path, offset }) => own.log(path, offset));
+  /** Undefined for this node. */
+  const otherPeer = (node: string): string | undefined => {
     const peer = memberOfNode(store, node)?.peer;
-    if (peer === undefined) {
-      throw new SkeinError('peer-unreachable', `no member of the cluster is called ${node}`);
-    }
-    if (peer === mesh.self) return answers[method]?.(question);
-    return mesh.request(peer, method, question, { deadlineMs: ASK_DEADLINE_MS });
+    if (peer !== undefined) return peer === mesh.self ? undefined : peer;
+    throw new SkeinError('peer-unreachable', `no member of the cluster is called ${node}`);
   };
   return {
-    details: async (node) => (await ask(node, DETAILS, {})) as NodeDetails,
-    metrics: async (node, page) =>
-      (await ask(node, page === 'probes' ? PROBES : METRICS, {})) as string,
-    configuration: async (node) => (await ask(node, CONFIGURATION, {})) as object,
-    log: async (node, path, offset) => (await ask(node, LOG, { path, offset })) as LogPart,
+    async details(node) {
+      const peer = otherPeer(node);
+      return peer ? askPeer(mesh, NODE_DETAILS, { peer }) : details();
+    },
+    async metrics(node, page) {
+      const peer = otherPeer(node);
+      const message = page === 'probes' ? PROBE_METRICS : KUBELET_METRICS;
+      return peer ? askPeer(mesh, message, { peer }) : own.page(page ?? 'kubelet');
+    },
+    async configuration(node) {
+      const peer = otherPeer(node);
+      return peer ? askPeer(mesh, KUBELET_CONFIGURATION, { peer }) : own.configuration();
+    },
+    async log(node, path, offset) {
+      const peer = otherPeer(node);
+      if (peer === undefined) return own.log(path, offset);
+      return askPeer(mesh, HOST_LOG, { peer, body: { path, offset } });
+    },
   };
 }

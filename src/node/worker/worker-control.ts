@@ -15,10 +15,10 @@ import type { ManifestStatus } from '../../resources/manifest.ts';
 import { apiEndpoint } from '../../settings/own-addresses.ts';
 import type { NodeConfig } from '../../settings/settings.ts';
 import {
-  CHAOS_STOP_METHOD,
-  LEAVE_METHOD,
-  STATUS_METHOD,
   type StatusQuestion,
+  WORKER_CHAOS_STOP,
+  WORKER_LEAVE,
+  WORKER_STATUS,
   type WorkerStatus,
 } from '../../workers/protocol.ts';
 import type { ClusterImages } from '../agents/cluster-images.ts';
@@ -35,15 +35,12 @@ export type WorkerControlComponents = {
   readonly health: HealthSources;
 };
 
-const STATUS_DEADLINE_MS = 3000;
 /**
  * How long `skein status --check` waits for the worker's home (the replica that it is connected
  * to). The home gives up a little earlier (OVERVIEW_DEADLINE_MS in diagnostics/outages.ts), and the
  * `skein` command a little later (PROBING_DEADLINE_MS in cli/why-commands.ts).
  */
 const CHECK_DEADLINE_MS = 62_000;
-const LEAVE_DEADLINE_MS = 30_000;
-const CHAOS_STOP_DEADLINE_MS = 55_000;
 const CUT_OFF_REMEDY = 'check its network, and run skein status on a replica';
 const IMAGES_STAY =
   'no other node copies images from a worker; for pods on other nodes, load them on a replica';
@@ -58,13 +55,10 @@ export function workerRoutes(components: WorkerControlComponents): ControlRoutes
     'GET /manifests': () => skippedManifests(config),
     'GET /leave': async () => ({ risk: await volumesAtRisk({ ...core, clock }, config.nodeName) }),
     'POST /leave': async () => {
-      await core.uplink.request(LEAVE_METHOD, null, { deadlineMs: LEAVE_DEADLINE_MS });
+      await core.uplink.request(WORKER_LEAVE, {});
       return {};
     },
-    'POST /chaos/stop': () =>
-      core.uplink.request(CHAOS_STOP_METHOD, null, {
-        deadlineMs: CHAOS_STOP_DEADLINE_MS,
-      }) as Promise<object>,
+    'POST /chaos/stop': () => core.uplink.request(WORKER_CHAOS_STOP, {}),
     'POST /images': new ControlUpload(async (archive) => ({
       names: await images.load(archive),
       warning: IMAGES_STAY,
@@ -99,11 +93,8 @@ async function askHome(
   question?: StatusQuestion,
 ): Promise<WorkerStatus | undefined> {
   if (uplink.home === undefined) return undefined;
-  const deadlineMs = question ? CHECK_DEADLINE_MS : STATUS_DEADLINE_MS;
-  const asked = uplink.request(STATUS_METHOD, question ?? null, {
-    deadlineMs,
-  }) as Promise<WorkerStatus>;
-  return question ? asked : asked.catch(() => undefined);
+  if (question === undefined) return uplink.request(WORKER_STATUS, {}).catch(() => undefined);
+  return uplink.request(WORKER_STATUS, { body: question, deadlineMs: CHECK_DEADLINE_MS });
 }
 
 /** The cluster as the home sees it, with this node's own facts. */

@@ -2,6 +2,8 @@
 
 import { rm } from 'node:fs/promises';
 import type { Vault } from '../../../agents/node/pods/ports.ts';
+import { createInbox } from '../../actors/messages/inbox.ts';
+import { createActorSystem } from '../../actors/system.ts';
 import { readNodeFile, type WorkerFile, writeClusterFile } from '../../data-directory/data-dir.ts';
 import { readMachineRecord } from '../../data-directory/machine-record.ts';
 import { ClusterKey } from '../../encryption/cluster-key.ts';
@@ -51,8 +53,10 @@ const RESTARTS = {
 /** Starts the core. It waits for no replica. */
 export async function openWorker(starting: Starting, report: () => Report): Promise<WorkerCore> {
   const { config, paths, shared, stops } = starting;
-  const { clock, random, log } = shared;
+  const { clock, random, log, metrics } = shared;
   const mesh = await startMesh(starting);
+  const actors = createActorSystem({ clock, random, logger: log, metrics }, { node: mesh.self });
+  const inbox = createInbox(mesh, actors);
   const cluster = await readMembership(starting, mesh);
   await purgeFormerReplica(paths, config, log);
   const addresses = completeAddresses(config.advertiseAddress, cidrsOf(cluster).clusterCidrs);
@@ -73,7 +77,7 @@ export async function openWorker(starting: Starting, report: () => Report): Prom
     starting.onFatal(new SkeinError('role-changed', text));
   };
   const membership = new WorkerMembership(
-    { mesh, copy, log, onEnd, save: (file) => writeClusterFile(paths.cluster, file) },
+    { mesh, inbox, copy, log, onEnd, save: (file) => writeClusterFile(paths.cluster, file) },
     cluster,
     config.peers,
   );
@@ -84,6 +88,7 @@ export async function openWorker(starting: Starting, report: () => Report): Prom
   const { nodeAddresses } = addresses;
   const uplink: Uplink = new Uplink({
     mesh,
+    inbox,
     copy,
     clock,
     random,
@@ -109,7 +114,18 @@ export async function openWorker(starting: Starting, report: () => Report): Prom
   stops.add('return to the zone', async () => unfollowZone());
   const site = new SiteOverlaps(shared, await guardedRanges(cluster, config.cniConfDir));
   await site.refresh();
-  return { ...addresses, cluster, mesh, store: copy, site, membership, uplink, vault };
+  return {
+    ...addresses,
+    cluster,
+    mesh,
+    actors,
+    inbox,
+    store: copy,
+    site,
+    membership,
+    uplink,
+    vault,
+  };
 }
 
 /**

@@ -5,7 +5,6 @@
 
 import { RuleHealth } from '../../../agents/node/common/nftables/rule-health.ts';
 import { createNodeAgents } from '../../../agents/node/index.ts';
-import { createActorSystem } from '../../actors/system.ts';
 import type { ActorSystem } from '../../actors/types.ts';
 import { serveControl } from '../../control/server.ts';
 import { startOwnHistory } from '../../diagnostics/history/own-history.ts';
@@ -75,13 +74,13 @@ async function startWorker(
 ): Promise<RunningParts> {
   const starting = withAgreedClock(bare);
   const { config, paths, shared, stops, given, runtime } = starting;
-  const { clock, random, log, metrics } = shared;
+  const { clock, log, metrics } = shared;
   let health: HealthSources | undefined;
   const core = await openWorker(starting, () =>
     reportOf(health ? readinessOf(health) : 'starting', shared.evidence.symptoms()),
   );
   const context = { ...starting, core };
-  const { mesh, store } = core;
+  const { mesh, inbox, actors, store } = core;
   const outboundRoutes = wireOutbound(context);
   const clocks = serveClocks(context, clock);
   compareWorkerClocks(context, clocks);
@@ -89,7 +88,6 @@ async function startWorker(
   stops.add('memory of an idle node', async () => endIdleMemory());
   await recordHostChanges(config, core.cluster);
   const kubeletPort = await openPorts(context);
-  const actors = createActorSystem({ clock, random, logger: log, metrics }, { node: mesh.self });
   stops.add('actors', () => actors.shutdown());
   const images = startClusterImages(context, imagesOfReplicas({ mesh, store, clock }, 'worker'));
   const extensions = await loadAll(starting.features, 'worker');
@@ -125,13 +123,13 @@ async function startWorker(
   });
   const features = extensions.map((one) => one.start?.(host) ?? {});
   await startAgents(context, { ...agents, images, client: host.client, features });
-  serveUsage({ mesh, store, clock, runtime }, config);
-  serveNodeInternals({ mesh, store, metrics, details: pods.details }, config);
-  serveHistory(context, actors);
-  serveOwnPaths({ mesh, podPaths: agents.podPaths });
+  serveUsage({ mesh, inbox, store, clock, runtime }, config);
+  serveNodeInternals({ mesh, inbox, store, metrics, details: pods.details }, config);
+  serveHistory(context);
+  serveOwnPaths({ mesh, inbox, podPaths: agents.podPaths });
   const own = { ...config, nodeAddresses: core.nodeAddresses, site: core.site };
-  serveProbes(mesh, { clock, clusterAddresses: clusterAddressesOf(store, own, core.cluster) });
-  serveProxyProbes(mesh);
+  serveProbes(inbox, { clock, clusterAddresses: clusterAddressesOf(store, own, core.cluster) });
+  serveProxyProbes(inbox);
   const routes = {
     ...workerRoutes({ core, config, clock, actors, images, health }),
     ...outboundRoutes,
@@ -213,13 +211,10 @@ async function openPorts({
   return kubelet.port;
 }
 
-function serveHistory(
-  { core, config, paths, shared, stops, runtime }: Context,
-  actors: ActorSystem,
-): void {
+function serveHistory({ core, config, paths, shared, stops, runtime }: Context): void {
   const { clock, log } = shared;
   const { stop } = startOwnHistory(
-    { mesh: core.mesh, members: () => [], actors, runtime, clock, log },
+    { ...core, members: () => [], runtime, clock, log },
     { nodeName: config.nodeName, directory: paths.pods },
   );
   stops.add('usage history', async () => stop());

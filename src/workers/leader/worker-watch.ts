@@ -4,9 +4,10 @@
  */
 
 import type { NodeLiveness, Presence } from '../../../agents/cluster/index.ts';
+import { askPeer } from '../../actors/messages/message.ts';
 import type { Clock, Timer } from '../../lib/clock.ts';
 import { decode } from '../../lib/codec.ts';
-import { parseReport, REPORT_METHOD } from '../../membership/liveness/protocol.ts';
+import { LIVENESS_REPORT, parseReport } from '../../membership/liveness/protocol.ts';
 import { readMembers } from '../../membership/members.ts';
 import { followWorkers } from '../../membership/worker-records.ts';
 import type { Mesh, PeerId } from '../../mesh/types.ts';
@@ -143,9 +144,8 @@ export class WorkerWatch {
 
   async #ask(worker: PeerId): Promise<void> {
     const { mesh, clock } = this.#components;
-    const answer = await mesh
-      .request(worker, REPORT_METHOD, null, { deadlineMs: ASK_DEADLINE_MS })
-      .catch(() => undefined);
+    const request = { peer: worker, deadlineMs: ASK_DEADLINE_MS };
+    const answer = await askPeer(mesh, LIVENESS_REPORT, request).catch(() => undefined);
     this.#presences.answered(worker, parseReport(answer), clock.monotonicMs());
     this.#changed();
   }

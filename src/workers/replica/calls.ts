@@ -94,7 +94,7 @@ const HAND_BACK_PATCH = exactObject({ metadata: metadataWith({ annotations: NO_S
 export async function makeCall(
   { client, store }: CallComponents,
   caller: Caller,
-  call: unknown,
+  call: Call,
 ): Promise<unknown> {
   const parsed = parseCall(call);
   const { method, args, manager } = parsed;

@@ -3,6 +3,7 @@
  * has one. Until the first worker connects it costs one watch of the store.
  */
 
+import type { Inbox } from '../../actors/messages/inbox.ts';
 import type { Client } from '../../client/types.ts';
 import { encode } from '../../lib/codec.ts';
 import { SkeinError } from '../../lib/errors.ts';
@@ -13,15 +14,16 @@ import type { Pod } from '../../resources/generated/kinds.ts';
 import {
   ATTENDANCE_PROTOCOL,
   type Attendance,
-  CALL_METHOD,
-  PING_METHOD,
   SESSION_PROTOCOL,
-  SYNC_METHOD,
+  WORKER_CALL,
+  WORKER_PING,
+  WORKER_SYNC,
 } from '../protocol.ts';
 import { Sessions, type SessionsComponents } from './sessions.ts';
 
 export type GatewayComponents = Omit<SessionsComponents, 'client' | 'workerOf' | 'onAttendance'> & {
-  readonly mesh: Pick<Mesh, 'serve' | 'handle'> & OnDemandMesh;
+  readonly mesh: Pick<Mesh, 'handle'> & OnDemandMesh;
+  readonly inbox: Inbox;
   /** Creates the client for workers' calls, which authorizes the reads of nodes too. */
   readonly createClient: () => Client;
 };
@@ -36,13 +38,13 @@ export class Gateway {
   #started: Sessions | undefined;
 
   constructor(components: GatewayComponents) {
-    const { mesh, store } = components;
+    const { mesh, inbox, store } = components;
     this.#components = components;
     mesh.handle(SESSION_PROTOCOL, (stream) => this.#sessions.serve(stream));
     mesh.handle(ATTENDANCE_PROTOCOL, (stream) => this.#serveAttendance(stream));
-    mesh.serve(CALL_METHOD, async (call, from) => this.#sessions.call(call, from));
-    mesh.serve(SYNC_METHOD, async (_, from, signal) => this.#sessions.sync(from, signal));
-    mesh.serve(PING_METHOD, async (_, from) => void this.#sessions.established(from));
+    inbox.serve(WORKER_CALL, (call, from) => this.#sessions.call(call, from));
+    inbox.serve(WORKER_SYNC, (_, from, signal) => this.#sessions.sync(from, signal));
+    inbox.serve(WORKER_PING, (_, from) => void this.#sessions.established(from));
     this.#unfollow = [
       mesh.onSilence((peer, silentMs) => this.#started?.drop(peer, silentMs)),
       followWorkers(store, (peer, record) => {

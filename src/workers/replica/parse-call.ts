@@ -1,5 +1,5 @@
 /**
- * Validates a worker's call. The in-process client trusts its callers' types and copies their
+ * Validates the arguments of a worker's call. The in-process client trusts its callers' types and copies their
  * options into the request, so this check must reject everything that the HTTPS API would not
  * decode. Pure.
  */
@@ -10,11 +10,9 @@ import type { ObjectKey } from '../../client/types.ts';
 import { parseJson } from '../../lib/exact-json.ts';
 import { isRecord } from '../../lib/is-record.ts';
 import { exactObject } from '../../lib/schema.ts';
-import { CALLS, type Call } from '../protocol.ts';
+import type { Call } from '../protocol.ts';
 
 export type ParsedCall = Omit<Call, 'text'> & { readonly args: readonly unknown[] };
-
-const MANAGER = /^[\w.-]{1,128}$/;
 
 const TEXT = v.string();
 const INTEGER = v.pipe(v.number(), v.safeInteger());
@@ -50,24 +48,20 @@ const ARGUMENTS: Readonly<Record<Call['method'], readonly v.GenericSchema[]>> = 
 export const isObjectKey = (value: unknown): value is ObjectKey => v.is(KEY, value);
 
 /** Throws a 400 that names the fault. */
-export function parseCall(call: unknown): ParsedCall {
-  const { method, text, manager } = (call ?? {}) as Partial<Record<keyof Call, unknown>>;
-  const known = CALLS.find((one) => one === method);
-  if (known === undefined) throw malformed(`method must be one of ${CALLS.join(', ')}`);
-  if (typeof manager !== 'string' || !MANAGER.test(manager)) throw malformed('manager is invalid');
+export function parseCall({ method, text, manager }: Call): ParsedCall {
   const args = parseText(text);
-  const schemas = ARGUMENTS[known];
+  const schemas = ARGUMENTS[method];
   if (!Array.isArray(args) || args.length !== schemas.length) {
     throw malformed(`text must be a list of ${schemas.length} arguments`);
   }
   const wrong = schemas.findIndex((schema, at) => !v.is(schema, args[at]));
-  if (wrong >= 0) throw malformed(`argument ${wrong + 1} of ${known} is invalid`);
-  return { method: known, args, manager };
+  if (wrong >= 0) throw malformed(`argument ${wrong + 1} of ${method} is invalid`);
+  return { method, args, manager };
 }
 
-function parseText(text: unknown): unknown {
+function parseText(text: string): unknown {
   try {
-    return typeof text === 'string' ? parseJson(text) : undefined;
+    return parseJson(text);
   } catch {
     throw malformed('text is no JSON');
   }

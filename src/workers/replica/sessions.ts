@@ -18,6 +18,7 @@ import type { MeshStream, PeerId } from '../../mesh/types.ts';
 import type { Key, Store } from '../../store/types.ts';
 import {
   type Attendance,
+  type Call,
   type CallAnswer,
   HELD_MAX,
   type Hello,
@@ -113,8 +114,8 @@ export class Sessions {
     session?.stream.abort();
   }
 
-  /** Serves CALL_METHOD. */
-  async call(call: unknown, from: PeerId): Promise<CallAnswer> {
+  /** Serves WORKER_CALL. */
+  async call(call: Call, from: PeerId): Promise<CallAnswer> {
     const { node, feed } = this.established(from);
     // Bring the worker's view up to date first, because the call is authorized against it.
     feed.flush();
@@ -129,7 +130,7 @@ export class Sessions {
     return { ...outcome, batch: feed.flush() };
   }
 
-  /** Serves SYNC_METHOD. */
+  /** Serves WORKER_SYNC. */
   async sync(from: PeerId, signal: AbortSignal): Promise<number> {
     const { feed } = this.established(from);
     await this.#components.store.readBarrier({ signal });

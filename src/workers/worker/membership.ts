@@ -4,25 +4,28 @@
  */
 
 import { isDeepStrictEqual } from 'node:util';
+import type { Inbox } from '../../actors/messages/inbox.ts';
+import { askPeer } from '../../actors/messages/message.ts';
 import type { MemberRecord, NodeFile, WorkerFile } from '../../data-directory/data-dir.ts';
 import { messageOf, SkeinError } from '../../lib/errors.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { parseGrant } from '../../membership/joining/join-grant.ts';
 import { followMembers, memberPlaces, ZONE_LABEL } from '../../membership/members.ts';
 import { currentCidrs, followCidrs } from '../../membership/second-family.ts';
-import { REMOVED_METHOD } from '../../membership/witness-protocol.ts';
+import { REMOVED } from '../../membership/witness-protocol.ts';
 import type { OnDemandMesh } from '../../mesh/on-demand.ts';
 import type { Mesh, PeerId } from '../../mesh/types.ts';
 import type { Node } from '../../resources/generated/kinds.ts';
 import type { StoreReader } from '../../store/types.ts';
 import { keyOf } from '../followed.ts';
-import { GRANT_METHOD, type Successor } from '../protocol.ts';
+import { GRANT_KEYS, type Successor } from '../protocol.ts';
 import { orderHomes } from './homes.ts';
 
 export type WorkerEnd = 'promoted' | 'recovered' | 'removed';
 
 export type WorkerMembershipComponents = {
-  readonly mesh: Pick<Mesh, 'serve' | 'request'> & Pick<OnDemandMesh, 'admitOnDemand'>;
+  readonly mesh: Pick<Mesh, 'request'> & Pick<OnDemandMesh, 'admitOnDemand'>;
+  readonly inbox: Inbox;
   readonly copy: StoreReader;
   readonly log: Logger;
   /** Replaces `cluster.json` durably. */
@@ -33,7 +36,6 @@ export type WorkerMembershipComponents = {
 
 /** Number of the only start that a worker announces. Its first start as a replica has a higher one. */
 export const WORKER_START = 1;
-const GRANT_DEADLINE_MS = 30_000;
 
 export class WorkerMembership {
   readonly #components: WorkerMembershipComponents;
@@ -45,7 +47,7 @@ export class WorkerMembership {
 
   /** `hints` are further addresses at which any replica may be. Create it after the saved copy is loaded. */
   constructor(components: WorkerMembershipComponents, file: WorkerFile, hints: readonly string[]) {
-    const { mesh, copy } = components;
+    const { inbox, copy } = components;
     this.#components = components;
     this.#hints = hints;
     this.#file = file;
@@ -59,7 +61,7 @@ export class WorkerMembership {
       }),
       followCidrs(copy, () => this.#update(currentCidrs(copy, this.#file))),
     ];
-    mesh.serve(REMOVED_METHOD, async () => this.removed());
+    inbox.serve(REMOVED, () => this.removed());
   }
 
   get replicas(): readonly MemberRecord[] {
@@ -82,9 +84,7 @@ export class WorkerMembership {
   async promoted(by: PeerId): Promise<void> {
     const { mesh } = this.#components;
     if (this.#isEnded) return;
-    const grant = parseGrant(
-      await mesh.request(by, GRANT_METHOD, null, { deadlineMs: GRANT_DEADLINE_MS }),
-    );
+    const grant = parseGrant(await askPeer(mesh, GRANT_KEYS, { peer: by }));
     if (this.#isEnded) throw new SkeinError('aborted', 'this worker has ended');
     const { node, peer, localKey } = this.#file;
     const fresh = { founder: false, settled: false, starts: WORKER_START };

@@ -13,15 +13,13 @@ import { parseJson } from '../../lib/exact-json.ts';
 import { InvariantError, invariant } from '../../lib/invariant.ts';
 import type { Registry } from '../../lib/metrics.ts';
 import { FOLLOWED } from '../followed.ts';
-import { CALL_METHOD, type Call, type CallAnswer } from '../protocol.ts';
+import { type Call, WORKER_CALL } from '../protocol.ts';
 import type { Uplink } from './uplink.ts';
 
 export type RemoteClientComponents = InformerComponents & {
   readonly uplink: Pick<Uplink, 'exchange'>;
   readonly metrics: Pick<Registry, 'instruments'>;
 };
-
-const CALL_DEADLINE_MS = 30_000;
 
 /**
  * Creates the client of a worker. `as` only selects the component under which metrics are recorded,
@@ -71,14 +69,13 @@ function ofControllers(): never {
 
 async function send<T>(uplink: RemoteClientComponents['uplink'], call: Call): Promise<T> {
   const { answer, session } = await uplink
-    .exchange(CALL_METHOD, call, { deadlineMs: CALL_DEADLINE_MS })
+    .exchange(WORKER_CALL, { body: call })
     .catch((error: unknown) => {
       throw toApiError(error);
     });
-  const outcome = answer as CallAnswer;
   // Wait until the copy has the call's effect. If the session ends first, that is no error: the
   // next session begins with a read barrier, and so includes the effect.
-  await session.applied(outcome.batch);
-  if ('status' in outcome) throw new ApiError(outcome.status);
-  return parseJson(outcome.text) as T;
+  await session.applied(answer.batch);
+  if ('status' in answer) throw new ApiError(answer.status);
+  return parseJson(answer.text) as T;
 }

@@ -3,26 +3,31 @@
  * next when that ends. Requests and read barriers go to the home.
  */
 
+import type * as v from 'valibot';
+import type { Inbox } from '../../actors/messages/inbox.ts';
+import { askPeer, type Message, type Sending } from '../../actors/messages/message.ts';
 import { abortableWait, sleep, withDeadline } from '../../lib/async.ts';
 import { backoffMs } from '../../lib/backoff.ts';
 import type { Clock } from '../../lib/clock.ts';
 import { hasCode, messageOf, SkeinError } from '../../lib/errors.ts';
 import type { Logger } from '../../lib/logger.ts';
 import type { Random } from '../../lib/random.ts';
-import { REPORT_METHOD, type Report } from '../../membership/liveness/protocol.ts';
-import type { Mesh, PeerId, RequestOptions } from '../../mesh/types.ts';
+import type { Infer } from '../../lib/schema.ts';
+import { LIVENESS_REPORT, type Report } from '../../membership/liveness/protocol.ts';
+import type { Mesh, PeerId } from '../../mesh/types.ts';
 import {
   type OwnRecord,
-  PING_METHOD,
   SESSION_PROTOCOL,
   type Successor,
-  SYNC_METHOD,
+  WORKER_PING,
+  WORKER_SYNC,
 } from '../protocol.ts';
 import type { FedCopy } from './copy.ts';
 import { Session } from './session.ts';
 
 export type UplinkComponents = {
-  readonly mesh: Pick<Mesh, 'openStream' | 'peers' | 'request' | 'serve'>;
+  readonly mesh: Pick<Mesh, 'openStream' | 'peers' | 'request'>;
+  readonly inbox: Inbox;
   readonly copy: FedCopy;
   readonly clock: Clock;
   readonly random: Random;
@@ -51,8 +56,6 @@ export type UplinkComponents = {
 const OPEN_DEADLINE_MS = 5000;
 /** How long a request waits for a session; as long as a replica waits for a leader. */
 const SESSION_WAIT_MS = 4000;
-const SYNC_DEADLINE_MS = 15_000;
-const PING_DEADLINE_MS = 5000;
 /**
  * The delay before the next replica is tried. It grows with each failed round through all replicas.
  */
@@ -88,7 +91,7 @@ export class Uplink {
     this.#components = components;
     // The leader asks a worker directly only if it knows of no session, so check that the home
     // still works.
-    components.mesh.serve(REPORT_METHOD, async () => {
+    components.inbox.serve(LIVENESS_REPORT, () => {
       this.#doubtHome();
       return this.#stopping.signal.aborted ? null : components.report();
     });
@@ -134,19 +137,24 @@ export class Uplink {
   }
 
   /** Sends a request to the home. Rejects with no-leader if there is none within a few seconds. */
-  async request(method: string, body: unknown, options: RequestOptions): Promise<unknown> {
-    return (await this.exchange(method, body, options)).answer;
+  async request<B extends v.GenericSchema, A extends v.GenericSchema>(
+    message: Message<B, A>,
+    sending: Sending<B>,
+  ): Promise<Infer<A>> {
+    return (await this.exchange(message, sending)).answer;
   }
 
   /** As `request`, but also returns the session to which a batch number in the answer refers. */
-  async exchange(
-    method: string,
-    body: unknown,
-    options: RequestOptions,
-  ): Promise<{ readonly answer: unknown; readonly session: Pick<Session, 'applied'> }> {
-    const session = this.#session ?? (await this.#awaitSession(options.signal));
+  async exchange<B extends v.GenericSchema, A extends v.GenericSchema>(
+    message: Message<B, A>,
+    sending: Sending<B>,
+  ): Promise<{ readonly answer: Infer<A>; readonly session: Pick<Session, 'applied'> }> {
+    const session = this.#session ?? (await this.#awaitSession(sending.signal));
     try {
-      const answer = await this.#components.mesh.request(session.home, method, body, options);
+      const answer = await askPeer(this.#components.mesh, message, {
+        ...sending,
+        peer: session.home,
+      });
       return { answer, session };
     } catch (error) {
       if (hasCode(error, 'deadline-exceeded', 'stream-closed')) this.#doubtHome();
@@ -173,12 +181,11 @@ export class Uplink {
   async #sync(): Promise<void> {
     const { clock } = this.#components;
     const sync = async (signal: AbortSignal) => {
-      const options = { deadlineMs: SYNC_DEADLINE_MS, signal };
-      const { answer, session } = await this.exchange(SYNC_METHOD, null, options);
-      if (!(await session.applied(Number(answer), signal))) throw this.#cutOff();
+      const { answer, session } = await this.exchange(WORKER_SYNC, { signal });
+      if (!(await session.applied(answer, signal))) throw this.#cutOff();
     };
     const { signal } = this.#stopping;
-    await withDeadline(sync, { deadlineMs: SYNC_DEADLINE_MS, clock, what: 'a read', signal });
+    await withDeadline(sync, { deadlineMs: WORKER_SYNC.deadlineMs, clock, what: 'a read', signal });
   }
 
   #awaitSession(signal: AbortSignal | undefined): Promise<Session> {
@@ -276,8 +283,7 @@ export class Uplink {
     if (session === undefined || this.#isPinging) return;
     this.#isPinging = true;
     const { mesh } = this.#components;
-    mesh
-      .request(session.home, PING_METHOD, null, { deadlineMs: PING_DEADLINE_MS })
+    askPeer(mesh, WORKER_PING, { peer: session.home })
       .catch((error: unknown) => {
         // The mesh stops after the uplink, and `peers` throws from then on.
         const isLate = hasCode(error, 'deadline-exceeded') && !this.#stopping.signal.aborted;

@@ -5,6 +5,7 @@
  */
 
 import { isNodeReady } from '../../../agents/common/host-state.ts';
+import { askPeer } from '../../actors/messages/message.ts';
 import { backoffMs } from '../../lib/backoff.ts';
 import type { Clock, Timer } from '../../lib/clock.ts';
 import type { Random } from '../../lib/random.ts';
@@ -13,7 +14,7 @@ import type { Mesh, PeerId } from '../../mesh/types.ts';
 import type { Node } from '../../resources/generated/kinds.ts';
 import type { StoreReader } from '../../store/types.ts';
 import { keyOf, prefixOf } from '../followed.ts';
-import { type OwnRecord, STATUS_METHOD, type WorkerStatus } from '../protocol.ts';
+import { type OwnRecord, WORKER_STATUS } from '../protocol.ts';
 import { orderHomes } from './homes.ts';
 import type { Uplink } from './uplink.ts';
 
@@ -58,9 +59,8 @@ export function returnToZone(
     check();
   };
   const hasQuorum = (peer: PeerId) =>
-    mesh
-      .request(peer, STATUS_METHOD, null, { deadlineMs: ASK_DEADLINE_MS, signal: stopping.signal })
-      .then((status) => (status as WorkerStatus).report.quorum)
+    askPeer(mesh, WORKER_STATUS, { peer, deadlineMs: ASK_DEADLINE_MS, signal: stopping.signal })
+      .then(({ report }) => report.quorum)
       .catch(() => false);
   const started = copy.watch(prefixOf('Node'), undefined, check);
   const unfollow = uplink.onHome(check);

@@ -3,7 +3,7 @@
 import t, { type Test } from 'tap';
 import { asIndex, asTerm } from '../../../raft/types.ts';
 import type { Attempt, Outcome } from '../../../src/consensus/proposals/attempt.ts';
-import { PROPOSE_METHOD, serveRequest } from '../../../src/consensus/proposals/by-request.ts';
+import { PROPOSE, serveRequest } from '../../../src/consensus/proposals/by-request.ts';
 import { Forwarder } from '../../../src/consensus/proposals/forwarder.ts';
 import { Placements } from '../../../src/consensus/proposals/placements.ts';
 import { type Host, ProposalServer } from '../../../src/consensus/proposals/server.ts';
@@ -11,6 +11,7 @@ import { PROPOSALS_PROTOCOL } from '../../../src/consensus/proposals/wire.ts';
 import { encode } from '../../../src/lib/codec.ts';
 import { SkeinError } from '../../../src/lib/errors.ts';
 import type { Mesh } from '../../../src/mesh/types.ts';
+import { inboxOn } from '../../support/inbox.ts';
 import { MemoryNetwork } from '../../support/memory-mesh.ts';
 import { pacedClock as clock } from '../../support/paced-clock.ts';
 import { until } from '../../support/until.ts';
@@ -32,7 +33,7 @@ function setUp(t: Test, { isOld = false } = {}) {
     hurry: (peer) => hurried.push(peer),
   };
   const servers: ProposalServer[] = [];
-  leader.serve(PROPOSE_METHOD, (body, from) => serveRequest(host, body, from));
+  inboxOn(leader).serve(PROPOSE, (body, from) => serveRequest(host, body, from));
   leader.handle(PROPOSALS_PROTOCOL, (stream) => {
     const server = new ProposalServer(host, stream);
     servers.push(server);

@@ -2,9 +2,9 @@
 
 import t, { type Test } from 'tap';
 import { asIndex, asTerm, type Entry, type Message } from '../../../raft/types.ts';
-import { CONTROL_METHOD } from '../../../src/consensus/control.ts';
 import { encodeMessages, RAFT_PROTOCOL } from '../../../src/consensus/message-codec.ts';
-import { PROPOSE_METHOD } from '../../../src/consensus/proposals/by-request.ts';
+import { CONTROL } from '../../../src/consensus/messages.ts';
+import { PROPOSE } from '../../../src/consensus/proposals/by-request.ts';
 import { encodeGroup, PROPOSALS_PROTOCOL } from '../../../src/consensus/proposals/wire.ts';
 import {
   decodeAnswer,
@@ -185,8 +185,8 @@ t.test('boundary: a witness can neither write nor change the members', async (t)
   const site = await WitnessSite.start(t);
   const mesh = standIn(site);
   for (const [method, body] of [
-    [PROPOSE_METHOD, [Buffer.from('x')]],
-    [CONTROL_METHOD, { order: 'remove', node: 'b' }],
+    [PROPOSE.method, { deadlineMs: 1000, items: [Buffer.from('x')] }],
+    [CONTROL.method, { order: 'remove', node: 'b' }],
   ] as const) {
     await t.rejects(site.run(mesh.request('a', method, body, DEADLINE)), /a witness may not/);
   }

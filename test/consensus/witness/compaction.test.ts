@@ -26,7 +26,8 @@ async function deletedAfter(events: string): Promise<number> {
       random: seededRandom(1),
       logger: silentLogger,
     },
-    mesh: { serve: (_method: string, handler: never) => served.resolve(handler) },
+    mesh: {},
+    inbox: { serve: (_message: unknown, handler: never) => served.resolve(handler) },
     raft: { status: () => ({ lastIndex: 30 }) },
     use() {},
     storage: {
@@ -88,7 +89,8 @@ t.test('witness: the larger the state, the later it asks for a snapshot', async 
     let isAsked = false;
     const components = {
       ...{ keyChanges: new KeyChanges(), clock: new VirtualClock(), random: seededRandom(1) },
-      mesh: { serve() {}, request: async () => (isAsked = true) },
+      inbox: { serve() {} },
+      mesh: { request: async () => (isAsked = true) },
       raft: { status: () => ({ leader: 'a' }) },
       storage: { snapshotBytes: () => stateMib * MIB },
     };

@@ -12,6 +12,7 @@ import { SkeinError } from '../../../src/lib/errors.ts';
 import { memberKey, readMembers } from '../../../src/membership/members.ts';
 import type { NetworkPolicy } from '../../../src/resources/generated/kinds.ts';
 import { pod, TestCluster } from '../../agents/cluster/support.ts';
+import { withInbox } from '../../support/inbox.ts';
 
 const { client, clock, store, system } = await TestCluster.start({
   namespaces: ['default', 'other'],
@@ -55,7 +56,7 @@ const mesh = {
     Promise.reject(new SkeinError(peer === 'old' ? 'remote-failed' : 'peer-unreachable', 'no')),
 };
 const members = serveMembers(
-  { mesh, members: () => readMembers(store) },
+  { ...withInbox(mesh), members: () => readMembers(store) },
   { history: (question) => history.answer(0, question), actors: () => system.tree() },
 );
 const handlers = viewHandlers({ members, client, clock, networkPolicy: true });

@@ -9,10 +9,12 @@ import { systemClock as clock } from '../../../src/lib/clock.ts';
 import { entropyRandom } from '../../../src/lib/random.ts';
 import type { Mesh } from '../../../src/mesh/types.ts';
 import { TestCluster } from '../../support/consensus-cluster.ts';
+import { withInbox } from '../../support/inbox.ts';
 import { MemoryNetwork } from '../../support/memory-mesh.ts';
 import { until } from '../../support/until.ts';
 
-const journalOn = (mesh: Mesh) => new SharedJournal({ mesh, clock, random: entropyRandom() });
+const journalOn = (mesh: Mesh) =>
+  new SharedJournal({ ...withInbox(mesh), clock, random: entropyRandom() });
 const textsOf = (journal: SharedJournal) => journal.read({}).map(({ text }) => text);
 const entry = (topic: JournalEntry['topic'], text: string, name = 'web') => ({
   ...{ topic, text },

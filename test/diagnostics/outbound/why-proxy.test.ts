@@ -3,12 +3,13 @@
 import t, { type Test } from 'tap';
 import type { Overview } from '../../../src/contracts/diagnostics.ts';
 import { EVERYTHING } from '../../../src/diagnostics/outages.ts';
-import { PROXY_METHOD } from '../../../src/diagnostics/outbound/protocol.ts';
+import { PROBE_PROXIES } from '../../../src/diagnostics/outbound/protocol.ts';
 import { serveProxyProbes } from '../../../src/diagnostics/outbound/serve.ts';
 import type { ReadAccess } from '../../../src/diagnostics/types.ts';
 import { titleOf } from '../../../src/diagnostics/why/common/refs.ts';
 import { ALERT_RECEIVERS } from '../../../src/features/alerts/kinds/alert-receiver.ts';
 import { systemClock } from '../../../src/lib/clock.ts';
+import { inboxOn } from '../../support/inbox.ts';
 import { startProxy, useProxy } from '../../support/outbound.ts';
 import { putDefinitions, putObject } from '../../support/stored-definitions.ts';
 import { FakeMember } from '../overview/support.ts';
@@ -28,7 +29,7 @@ async function start(t: Test, { hasProxy = true } = {}) {
   let skippedMs = 0;
   const monotonicMs = () => systemClock.monotonicMs() + skippedMs;
   const member = new FakeMember({ ...systemClock, monotonicMs });
-  serveProxyProbes(member.meshes.a);
+  serveProxyProbes(inboxOn(member.meshes.a));
   const answers = member.answers(scene.client, store);
   const signal = new AbortController().signal;
   return {
@@ -92,7 +93,10 @@ t.test('why: a dead proxy is one problem, with all that it holds up', async (t) 
 
 t.test('why: a wrong password is named with its nodes, until the proxy accepts it', async (t) => {
   const { proxy, member, problems } = await start(t);
-  member.meshes.b.serve(PROXY_METHOD, async () => ({ working: [proxy.name], failures: [] }));
+  member.meshes.b.serve(PROBE_PROXIES.method, async () => ({
+    working: [proxy.name],
+    failures: [],
+  }));
   t.strictSame(await problems(), []);
   proxy.answer = 407;
   const found = await problems();
@@ -140,7 +144,7 @@ t.test('why: a user who may not get nodes starts no probe without a cause', asyn
 t.test('why: in a cluster without a proxy, no node is asked', async (t) => {
   const { member, answers, signal, failReceiver, problems } = await start(t, { hasProxy: false });
   const questions: unknown[] = [];
-  member.meshes.b.serve(PROXY_METHOD, async (question) => questions.push(question));
+  member.meshes.b.serve(PROBE_PROXIES.method, async (question) => questions.push(question));
   await failReceiver('haproxy', 'haproxy.test:443 cannot be reached: its name is unknown');
   t.match(await problems(), { length: 1 });
   await answers.findings(signal);

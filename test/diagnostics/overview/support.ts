@@ -12,6 +12,7 @@ import { type Clock, systemClock } from '../../../src/lib/clock.ts';
 import { seededRandom } from '../../../src/lib/random.ts';
 import type { Deployment } from '../../../src/resources/generated/kinds.ts';
 import { WHY } from '../../support/features.ts';
+import { withInbox } from '../../support/inbox.ts';
 import { MemoryNetwork } from '../../support/memory-mesh.ts';
 
 const VOTERS = ['a', 'b', 'c'];
@@ -36,7 +37,7 @@ export class FakeMember {
 
   constructor(clock: Clock = systemClock) {
     this.#clock = clock;
-    this.journal = new SharedJournal({ mesh: this.#mesh, clock, random: seededRandom(1) });
+    this.journal = new SharedJournal({ ...withInbox(this.#mesh), clock, random: seededRandom(1) });
     const { b } = this.meshes;
     b.serve('node.paths', async () => ({
       mesh: [

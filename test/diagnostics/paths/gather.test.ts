@@ -6,6 +6,7 @@ import { gatherPaths } from '../../../src/diagnostics/paths/gather.ts';
 import { serveOwnPaths } from '../../../src/diagnostics/paths/own-paths.ts';
 import { SkeinError } from '../../../src/lib/errors.ts';
 import { admit, NatNetwork, pathOf, untilLinked } from '../../mesh/nat-network.ts';
+import { withInbox } from '../../support/inbox.ts';
 import { until } from '../../support/until.ts';
 
 const member = (node: string, peer = `id-${node}`, connected = true) =>
@@ -25,7 +26,7 @@ t.test('paths: each node reports its relays, their reasons and its round trips',
     { node: 'b', transport: 'wireguard', via: 'hub', reason: 'no handshake', mtu: 1376 },
   ] as const;
   for (const { node } of [hub, a, b]) {
-    serveOwnPaths({ mesh: node, podPaths: async () => (node === a.node ? pods : []) });
+    serveOwnPaths({ ...withInbox(node), podPaths: async () => (node === a.node ? pods : []) });
   }
   admit([hub, a, b]);
   await untilLinked(a, b, hub);

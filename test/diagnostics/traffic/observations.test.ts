@@ -7,7 +7,7 @@ import {
   type Pace,
   type TrafficNode,
 } from '../../../src/diagnostics/traffic/observations.ts';
-import { HOST_METHOD, PROBES_MAX, type Probe } from '../../../src/diagnostics/traffic/protocol.ts';
+import { PROBES_MAX, type Probe, TRAFFIC_HOST } from '../../../src/diagnostics/traffic/protocol.ts';
 import { observeTraffic } from '../../../src/diagnostics/traffic/sources.ts';
 import type { World } from '../../../src/diagnostics/why/common/explainer.ts';
 import { silent } from '../../../src/diagnostics/why/network/probed/hops.ts';
@@ -35,7 +35,7 @@ function start(b: Partial<TrafficNode> = {}) {
   const request = async (peer: string, method: string, body: unknown) => {
     if (peer === 'b') state.requestsToB++;
     if (state.error) throw state.error;
-    if (method === HOST_METHOD)
+    if (method === TRAFFIC_HOST.method)
       return { cidrs: [], generation: peer === 'b' ? state.generation : 0 };
     state.probes += (body as Probe[]).length;
     const outcome = await state.outcome;

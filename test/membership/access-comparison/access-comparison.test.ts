@@ -11,6 +11,7 @@ import { resolveConfig } from '../../../src/settings/config.ts';
 import { chainOf, filesOf, startCompany, webhookEntry } from '../../api/access/company.ts';
 import { startRecordingWebhook } from '../../api/access/recording-webhook.ts';
 import { admission, podSecurity } from '../../api/access/refused-files.ts';
+import { withInbox } from '../../support/inbox.ts';
 import { MemoryNetwork } from '../../support/memory-mesh.ts';
 import { until } from '../../support/until.ts';
 
@@ -30,7 +31,7 @@ async function startReplica(t: Test, mesh: Mesh, flags: Flags) {
   const nodeOf = (peer: string) => `node-${peer}`;
   const comparison: AccessComparison = new AccessComparison({
     clock: systemClock,
-    mesh,
+    ...withInbox(mesh),
     nodeOf,
     own,
   });

@@ -1,9 +1,10 @@
 /** One wrong clock changes the time of no node, and is named. */
 
 import t from 'tap';
+import * as v from 'valibot';
 import { type Clock, fromMachineMs, machineNowMs } from '../../../src/lib/clock.ts';
 import { AgreedClock } from '../../../src/membership/clocks/agreed-clock.ts';
-import { CLOCK_METHOD, parseReading } from '../../../src/membership/clocks/protocol.ts';
+import { CLOCK } from '../../../src/membership/clocks/protocol.ts';
 import { VirtualClock } from '../../support/virtual-clock.ts';
 import { HOUR_MS, type Role, Site, START_MS } from './site.ts';
 
@@ -147,7 +148,7 @@ t.test('clocks: a witness cannot move the time of the only replica that runs', a
   site.kill('w');
   const witness = site.network.start('w');
   for (const errorMs of [-HOUR_MS, HOUR_MS]) {
-    witness.serve(CLOCK_METHOD, async () => {
+    witness.serve(CLOCK.method, async () => {
       const timeMs = site.time.nowMs() + errorMs;
       return { machineMs: timeMs, agreedMs: timeMs, isSynchronized: true };
     });
@@ -169,7 +170,7 @@ t.test('clocks: a witness keeps the time for a replica that restarts alone', asy
 t.test('clocks: nodes of release 0.5.0 count, and get the answer that they expect', async (t) => {
   const site = await Site.start({ o: 'old', p: 'old', a: 'replica' }, { a: HOUR_MS });
   t.same(site.errors(), { a: 0 });
-  const answer = await site.network.start('p').request('a', CLOCK_METHOD, {}, { deadlineMs: 1000 });
+  const answer = await site.network.start('p').request('a', CLOCK.method, {}, { deadlineMs: 1000 });
   t.equal(answer, site.time.nowMs() + HOUR_MS);
 });
 
@@ -287,7 +288,7 @@ t.test('clocks: a stamp of a wrong machine clock never seems older than it is', 
 });
 
 t.test('clocks: an answer without a valid time is ignored', async (t) => {
-  for (const body of [null, 'now', Number.NaN, 1e300, {}, { machineMs: '1' }])
-    t.equal(parseReading(body), undefined);
-  t.same(parseReading({ machineMs: 5, agreedMs: Number.POSITIVE_INFINITY }), { machineMs: 5 });
+  const endless = { machineMs: 5, agreedMs: Number.POSITIVE_INFINITY };
+  for (const body of [null, 'now', Number.NaN, 1e300, {}, { machineMs: '1' }, endless])
+    t.notOk(v.is(CLOCK.answer, body), JSON.stringify(body));
 });

@@ -5,7 +5,7 @@ import type { Clock } from '../../../src/lib/clock.ts';
 import { silentLogger as log } from '../../../src/lib/logger.ts';
 import { AgreedClock } from '../../../src/membership/clocks/agreed-clock.ts';
 import { ClockComparison } from '../../../src/membership/clocks/clock-comparison.ts';
-import { CLOCK_METHOD } from '../../../src/membership/clocks/protocol.ts';
+import { CLOCK } from '../../../src/membership/clocks/protocol.ts';
 import {
   compareAsReplica,
   compareAsWitness,
@@ -14,6 +14,7 @@ import {
 import { putRecord } from '../../../src/membership/members.ts';
 import { workerKey } from '../../../src/membership/worker-records.ts';
 import type { Mesh } from '../../../src/mesh/types.ts';
+import { inboxOn } from '../../support/inbox.ts';
 import { createLocalStore } from '../../support/local-store.ts';
 import { MemoryNetwork } from '../../support/memory-mesh.ts';
 import { VirtualClock } from '../../support/virtual-clock.ts';
@@ -106,12 +107,13 @@ export class Site {
     const mesh = this.#meshOf(name);
     const bare = this.#clockOf(machine);
     if (machine.role === 'old') {
-      mesh.serve(CLOCK_METHOD, async () => bare.nowMs());
+      mesh.serve(CLOCK.method, async () => bare.nowMs());
       return;
     }
     const clock = new AgreedClock(bare, { bootMs: bare.monotonicMs });
     const isSynchronized = () => machine.isSynchronized;
-    const comparison = new ClockComparison({ clock, mesh, log, isSynchronized });
+    const inbox = inboxOn(mesh);
+    const comparison = new ClockComparison({ clock, mesh, inbox, log, isSynchronized });
     machine.process = { clock, comparison };
     const onProblem = (problem: string | undefined) => {
       machine.problem = problem;
@@ -132,6 +134,7 @@ export class Site {
       const store = this.#store;
       compareAsReplica(comparison, {
         mesh,
+        inbox,
         store,
         clock,
         onProblem,

@@ -12,6 +12,7 @@ import {
 import { deleteMember, putMember } from '../../../src/membership/members.ts';
 import { StoreState } from '../../../src/store/state.ts';
 import { TestCluster } from '../../support/consensus-cluster.ts';
+import { withInbox } from '../../support/inbox.ts';
 import { createLocalStore } from '../../support/local-store.ts';
 import { pacedClock } from '../../support/paced-clock.ts';
 import { put } from '../../support/store-values.ts';
@@ -32,7 +33,10 @@ async function replicas(t: Test, names: readonly string[], serving = names) {
   const cluster = await TestCluster.of(names);
   const timers = new VirtualClock();
   const clock = { ...pacedClock, after: timers.after.bind(timers) };
-  const partsOf = (name: string) => ({ ...cluster.member(name), clock, log });
+  const partsOf = (name: string) => {
+    const member = cluster.member(name);
+    return { ...member, ...withInbox(member.mesh), clock, log };
+  };
   t.teardown(() => cluster.stop());
   const { store } = cluster.member('a');
   for (const name of names) await putMember(store, recordOf(name));

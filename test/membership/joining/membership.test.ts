@@ -15,14 +15,15 @@ import { SkeinError } from '../../../src/lib/errors.ts';
 import { silentLogger } from '../../../src/lib/logger.ts';
 import { seededRandom } from '../../../src/lib/random.ts';
 import { usableMemoryMib } from '../../../src/lib/usable-memory.ts';
-import { MEMBERS_METHOD, startMembership } from '../../../src/membership/joining/membership.ts';
+import { NEWER_MEMBERS, startMembership } from '../../../src/membership/joining/membership.ts';
 import { Supersession } from '../../../src/membership/joining/superseded.ts';
 import { deleteMember, putMember, readMembers } from '../../../src/membership/members.ts';
 import { addFamily } from '../../../src/membership/second-family.ts';
-import { REMOVED_METHOD } from '../../../src/membership/witness-protocol.ts';
+import { REMOVED } from '../../../src/membership/witness-protocol.ts';
 import type { JoinableMesh } from '../../../src/mesh/mesh.ts';
 import type { Mesh, PeerEvent, RequestHandler } from '../../../src/mesh/types.ts';
 import { resolveConfig } from '../../../src/settings/config.ts';
+import { withInbox } from '../../support/inbox.ts';
 import { createLocalStore } from '../../support/local-store.ts';
 import { until } from '../../support/until.ts';
 import { VirtualClock } from '../../support/virtual-clock.ts';
@@ -103,7 +104,7 @@ async function world(t: Test, options: WorldOptions = {}) {
       nodeAddresses: ['10.0.0.1'],
       cluster,
       keyring: new Keyring(cluster),
-      mesh: mesh as unknown as JoinableMesh,
+      ...withInbox(mesh as unknown as JoinableMesh),
       store: {
         ...store,
         readBarrier: async () => {
@@ -234,7 +235,7 @@ t.test('membership: a returning node gets the current members from any member', 
   });
   const successor = { ...OTHER, peer: 'p3', node: 'node3' };
   const list = { members: [OWN, OTHER, successor], membersRevision: 1_000 };
-  connected.answer = (method) => (method === MEMBERS_METHOD ? list : {});
+  connected.answer = (method) => (method === NEWER_MEMBERS.method ? list : {});
   connected.onEvent({ kind: 'connected', peer: 'p2' });
   await until(() => /p3/.test(admitted.at(-1) ?? ''), 'the successor to be admitted');
   await putMember(store, { ...OTHER, start: 7 });
@@ -242,7 +243,7 @@ t.test('membership: a returning node gets the current members from any member', 
 
   const { signal } = new AbortController();
   const ask = (membersRevision: number) =>
-    handlers.get(MEMBERS_METHOD)?.({ membersRevision }, 'p2', signal);
+    handlers.get(NEWER_MEMBERS.method)?.({ membersRevision }, 'p2', signal);
   t.match(await ask(3), list, 'and it tells others in turn');
   t.strictSame(await ask(1_000), {}, 'who do not know it yet');
   await membership.stop();
@@ -328,9 +329,9 @@ t.test(
   'membership: a node that is told of its removal ends once, and only by its own cluster',
   async (t) => {
     const { paths, handlers, removed } = await world(t);
-    const told = handlers.get(REMOVED_METHOD);
+    const told = handlers.get(REMOVED.method);
     const { signal } = new AbortController();
-    for (const body of [undefined, {}, { clusterId: 'another' }]) await told?.(body, 'p2', signal);
+    await told?.({ clusterId: 'another' }, 'p2', signal);
     await settle();
     t.strictSame(removed, []);
     await told?.({ clusterId: 'c' }, 'p2', signal);

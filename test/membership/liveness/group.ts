@@ -10,6 +10,7 @@ import { SkeinError } from '../../../src/lib/errors.ts';
 import { Liveness, type LivenessComponents } from '../../../src/membership/liveness/liveness.ts';
 import { putMember } from '../../../src/membership/members.ts';
 import type { PeerEvent, RequestHandler } from '../../../src/mesh/types.ts';
+import { inboxOn } from '../../support/inbox.ts';
 import { createLocalStore } from '../../support/local-store.ts';
 import { VirtualClock } from '../../support/virtual-clock.ts';
 
@@ -188,6 +189,7 @@ export class Group {
           return () => {};
         },
       },
+      inbox: inboxOn({ serve: (method, handler) => void node.handlers.set(method, handler) }),
       mesh: {
         self,
         peers: () =>
@@ -198,7 +200,6 @@ export class Group {
           node.peerListeners.add(listener);
           return () => void node.peerListeners.delete(listener);
         },
-        serve: (method, handler) => void node.handlers.set(method, handler),
         request: (peer, method, body, { deadlineMs }) =>
           this.request(self, peer, method, body, deadlineMs),
         publish() {},

@@ -1,6 +1,6 @@
 import t from 'tap';
+import { DOUBT } from '../../../src/consensus/messages.ts';
 import { SilenceNotice } from '../../../src/consensus/silence-notice.ts';
-import { DOUBT_METHOD } from '../../../src/consensus/types.ts';
 import { Group } from './group.ts';
 
 const NOT_READY = { status: 'False', reason: 'KubeletNotReady', message: 'no runtime' } as const;
@@ -155,7 +155,9 @@ t.test('liveness: heartbeats go on until a leader at level 4 asks the node', asy
 t.test('liveness: a malformed doubt is refused', async (t) => {
   const group = await Group.of('ab');
   for (const body of [null, { silentMs: -1 }, { silentMs: Number.NaN }, { silentMs: '1' }]) {
-    const refused = t.rejects(group.request('b', 'a', DOUBT_METHOD, body, 1000), /silentMs/);
+    const refused = t.rejects(group.request('b', 'a', DOUBT.method, body, 1000), {
+      code: 'message-invalid',
+    });
     t.strictSame(await group.pass(50, 'b'), [['present', 0]]);
     await refused;
   }

@@ -6,13 +6,14 @@ import t from 'tap';
 import { ValueCipher } from '../../../src/encryption/value-cipher.ts';
 import { silentLogger as log } from '../../../src/lib/logger.ts';
 import {
-  ADDRESSES_METHOD,
-  ASK_METHOD,
+  ASK_LEADER,
   forwardSplitQuestions,
+  LEADER_ADDRESSES,
 } from '../../../src/membership/split/protocol.ts';
 import { SplitWatch } from '../../../src/membership/split/split-watch.ts';
 import type { PathListener, PeerPath } from '../../../src/mesh/paths.ts';
 import type { PeerEvent, PeerInfo, RequestHandler } from '../../../src/mesh/types.ts';
+import { inboxOn, withInbox } from '../../support/inbox.ts';
 import { VirtualClock } from '../../support/virtual-clock.ts';
 
 const ADDRESSES = { a: ['192.0.2.10'], b: ['192.0.2.10', '192.0.2.11'] };
@@ -52,15 +53,22 @@ function site({ replicas = 'ab', leaderAt = ROUTER, followerAt = ROUTER, hasWitn
     serve: (method: string, handler: RequestHandler) => handlers.set(`${self} ${method}`, handler),
     async request(peer: string, method: string, body: unknown) {
       const answer = await handlers.get(`${peer} ${method}`)?.(body, self, AbortSignal.any([]));
-      if (method === ADDRESSES_METHOD) world.answers.push(answer);
+      if (method === LEADER_ADDRESSES.method) world.answers.push(answer);
       return answer;
     },
   });
-  forwardSplitQuestions(meshOf('w'));
+  forwardSplitQuestions(meshOf('w'), inboxOn(meshOf('w')));
   const [a, b] = (['a', 'b'] as const).map((self) => {
     const leads = () => world.leader === self;
     const isOnLink = (address: string) => /^(192\.0\.2\.|2001:db8:)/.test(address);
-    const watch = new SplitWatch({ mesh: meshOf(self), leads, cipher, clock, log, isOnLink });
+    const watch = new SplitWatch({
+      ...withInbox(meshOf(self)),
+      leads,
+      cipher,
+      clock,
+      log,
+      isOnLink,
+    });
     watch.follow({ addresses: () => ADDRESSES[self], changed() {} });
     return watch;
   }) as [SplitWatch, SplitWatch];
@@ -127,6 +135,6 @@ t.test('split: nobody asks without a witness, or with a third replica', async (t
 t.test('split: an old answer of the leader does not count again', async (t) => {
   const { world, handlers, pass } = site();
   await pass(2, 'cut');
-  handlers.set(`w ${ASK_METHOD}`, async () => ({ addresses: world.answers[0] }));
+  handlers.set(`w ${ASK_LEADER.method}`, async () => ({ addresses: world.answers[0] }));
   t.strictSame(await pass(6), ['whole', 'whole']);
 });

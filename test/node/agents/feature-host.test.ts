@@ -5,7 +5,7 @@ import { createLocalStore } from '../../support/local-store.ts';
 
 t.test("feature host: the pods' read barrier fails on a node that is cut off", async (t) => {
   let why: string | undefined;
-  const context = { core: { mesh: { serve() {} }, store: createLocalStore() } };
+  const context = { core: { inbox: { serve() {} }, store: createLocalStore() } };
   const sources = { agentDeps: {}, created: { pods: {} }, cutOff: () => why };
   const { pods } = nodeHost(context as unknown as NodeBasics, sources as never);
   await t.resolves(pods.readBarrier({ deadlineMs: 1000 }));

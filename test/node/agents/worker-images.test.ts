@@ -7,6 +7,7 @@ import {
   type WorkerImagesComponents,
 } from '../../../src/node/agents/worker-images.ts';
 import type { Pod } from '../../../src/resources/generated/kinds.ts';
+import { withInbox } from '../../support/inbox.ts';
 import { createLocalStore } from '../../support/local-store.ts';
 import { MemoryNetwork } from '../../support/memory-mesh.ts';
 import { pacedClock as clock } from '../../support/paced-clock.ts';
@@ -38,17 +39,18 @@ async function setUp(trusted: boolean) {
   const find = (name: string) => STORED.find((one) => [one.configId, ...one.tags].includes(name));
   const spreading = new Set<{ node: string; name: string }>();
   const open = async () => ({ sizeBytes: 1, chunks: ReadableStream.from([Uint8Array.of(7)]) });
+  const offer = { id: 'sha256:a', sizeBytes: 1, isHandmade: true, sinceMs: 0 };
   const images = {
     spreading,
     imageStore: { find: async (name: string) => find(name) },
     nodes: {
-      offerToPeer: async (name: string) => find(name) && { names: find(name)?.tags },
+      offerToPeer: async (name: string) => find(name) && { ...offer, names: find(name)?.tags },
       own: { open },
     },
   } as unknown as WorkerImagesComponents['images'];
   const record = { node: 'w', peer: 'w', api: '', addresses: [], trusted };
   const gateway = { workerOf: () => record, podsOf: () => PODS };
-  serveWorkerImages({ mesh: network.start('a'), clock, gateway, images });
+  serveWorkerImages({ ...withInbox(network.start('a')), clock, gateway, images });
   const replicas = imagesOfReplicas({ mesh: network.start('w'), store, clock }, 'worker');
   const { signal } = new AbortController();
   const canRead = (image: string, layerOf = image) =>

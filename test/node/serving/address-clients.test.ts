@@ -2,6 +2,7 @@ import { EventEmitter } from 'node:events';
 import t from 'tap';
 import { silentLogger } from '../../../src/lib/logger.ts';
 import { AddressClients } from '../../../src/node/serving/address-clients.ts';
+import { withInbox } from '../../support/inbox.ts';
 import { MemoryNetwork } from '../../support/memory-mesh.ts';
 import { VirtualClock } from '../../support/virtual-clock.ts';
 
@@ -14,7 +15,7 @@ function world() {
   const state = { holder: 'a', tickled: new Set<string>() };
   const start = (name: string) =>
     new AddressClients({
-      mesh: network.start(name),
+      ...withInbox(network.start(name)),
       clock,
       log: silentLogger,
       address: () => ({ address: ADDRESS, port: 6443 }),
@@ -62,18 +63,20 @@ t.test("address-clients: the address's next holder tickles a lost replica's clie
   t.equal(clock.msToNext(), undefined);
 });
 
-t.test('address-clients: malformed clients in a message are left out', async (t) => {
+t.test("address-clients: only valid clients of the address's family are tickled", async (t) => {
   const { network, state, pass } = world();
   const good = { ip: '192.0.2.7', port: 1 };
   const bad = [
     null,
     { ...good, ip: 'name' },
-    { ...good, ip: '::1' },
+    { ...good, ip: 'fe80::1%eth0' },
     ...[-1, 1.5, 70_000, '2'].map((port) => ({ ...good, port })),
   ];
-  await network
-    .start('c')
-    .request('b', 'api.address-clients', [...bad, good], { deadlineMs: 1000 });
+  const sender = network.start('c');
+  const share = (clients: unknown[]) =>
+    sender.request('b', 'api.address-clients', clients, { deadlineMs: 1000 });
+  await share([{ ...good, ip: '::1' }, good]);
+  for (const client of bad) await t.rejects(share([client]), { code: 'message-invalid' });
   state.holder = 'b';
   network.kill('c');
   await pass(1);

@@ -3,6 +3,7 @@
 import type * as controllers from '../../../agents/cluster/index.ts';
 import type * as fencing from '../../../agents/node/pods/fencing/fenced-runtime.ts';
 import type * as podsAgent from '../../../agents/node/pods/pods-agent.ts';
+import type * as inbox from '../../../src/actors/messages/inbox.ts';
 import type * as singleton from '../../../src/actors/singleton.ts';
 import type * as actors from '../../../src/actors/system.ts';
 import type * as modes from '../../../src/api/auth/authorization-modes.ts';
@@ -25,6 +26,7 @@ export type AgentDoors = Pick<typeof controllers, 'createControllers' | 'CLUSTER
   Pick<typeof fencing, 'startFencing'> &
   Pick<typeof proxy, 'testProxy'> &
   Pick<typeof singleton, 'createSingletonHost'> &
+  Pick<typeof inbox, 'createInbox'> &
   Pick<typeof actors, 'createActorSystem'> &
   Pick<typeof modes, 'createPermissions'> &
   Pick<typeof verbs, 'createVerbs'> &
@@ -42,6 +44,7 @@ const DOORS = [
   'test/agents/node/common/nftables/memory-nftables.ts',
   'agents/node/pods/fencing/fenced-runtime.ts',
   'test/agents/node/proxy/test-proxy.ts',
+  'src/actors/messages/inbox.ts',
   'src/actors/singleton.ts',
   'src/actors/system.ts',
   'src/api/auth/authorization-modes.ts',

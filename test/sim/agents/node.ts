@@ -113,6 +113,7 @@ export class SimNode {
       {
         ...{ store: this.#store, consensus: this.#consensus, clock, actors, votersFreeSpace },
         readiness: () => undefined,
+        inbox: doors.createInbox(mesh, actors),
         mesh: Object.assign(mesh, withGossip(mesh)),
       },
       machine.node,

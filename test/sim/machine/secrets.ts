@@ -70,7 +70,8 @@ export function openKeyring(id: string, components: KeyringComponents): Keyring 
 /** Both start at once. */
 export function keepSecrets({ product, checkers, state, ...rest }: KeeperComponents): Keepers {
   const { keyring, mesh } = rest;
-  const components = { ...rest, encryption: state.encryption };
+  const inbox = product.createOwnInbox({ ...rest, logger: rest.log });
+  const components = { ...rest, inbox, encryption: state.encryption };
   product.followPhase(state, keyring);
   const secrets = new product.SecretsAtRest(components, { takeOver: true });
   const rotation = new product.KeyRotation({

@@ -9,6 +9,7 @@ import { registerHooks } from 'node:module';
 import type * as core from '../../../raft/raw-node.ts';
 import type * as consensus from '../../../src/consensus/consensus.ts';
 import type * as fileStorage from '../../../src/consensus/file-storage.ts';
+import type * as ownInbox from '../../../src/consensus/own-inbox.ts';
 import type * as consensusRelay from '../../../src/consensus/relay/consensus-relay.ts';
 import type * as machineRelay from '../../../src/consensus/relay/machine-relay.ts';
 import type * as relayedConsensus from '../../../src/consensus/relay/relayed-consensus.ts';
@@ -36,6 +37,7 @@ import type * as state from '../../../src/store/state.ts';
  */
 export type Product = Pick<typeof core, 'createRaftNode' | 'decodeConfChange'> &
   Pick<typeof consensus, 'createConsensus'> &
+  Pick<typeof ownInbox, 'createOwnInbox'> &
   Pick<typeof witness, 'createWitness'> &
   Pick<typeof witnessKeys, 'followWitnessKeys'> &
   Pick<typeof consensusRelay, 'relayConsensus'> &
@@ -80,6 +82,7 @@ const DOORS = [
   'raft/raw-node.ts',
   'src/consensus/consensus.ts',
   'src/consensus/file-storage.ts',
+  'src/consensus/own-inbox.ts',
   'src/consensus/relay/consensus-relay.ts',
   'src/consensus/relay/machine-relay.ts',
   'src/consensus/relay/relayed-consensus.ts',

@@ -4,8 +4,8 @@
  */
 
 import * as v from 'valibot';
+import { declareOrder } from '../../../actors/orders/order.ts';
 import type { VolumeRef } from '../../../contracts/volume-ref.ts';
-import { declareOrder } from '../../../extension/orders/order.ts';
 import { amount, exactObject, type Infer, matching } from '../../../lib/schema.ts';
 import { ACCESS, RUN_NAME, RUN_PARTS, SAVED_PART, text, texts } from '../restic/schemas.ts';
 import { type Leadership, VOLUME } from './common.ts';
@@ -156,8 +156,10 @@ export const WORKER_REPORT = exactObject({
 
 export const BACKUP_ORDER = declareOrder({
   actor: 'backup-tasks',
-  message: ORDER,
-  report: REPORT,
+  body: ORDER,
+  answer: REPORT,
   deadlineMs: 10_000,
+  // The task `Index` lists every volume and image of a run.
+  bytesMax: 8 * 1024 * 1024,
   formerly: { method: 'backups.order', hasTerm: true },
 });

@@ -1,13 +1,14 @@
-/** The orders by which the leader has nodes do the tasks of a Restore. */
+/** The orders by which the leader has nodes do the tasks of a Restore, and a user's question. */
 
 import * as v from 'valibot';
-import { declareOrder } from '../../../extension/orders/order.ts';
+import { anyRecord, declareMessage } from '../../../actors/messages/message.ts';
+import { declareOrder } from '../../../actors/orders/order.ts';
 import { amount, exactObject, type Infer, matching } from '../../../lib/schema.ts';
 import { IMAGE_PART, OWNERSHIP, SAVED_PART, text, texts } from '../restic/schemas.ts';
 import { type Leadership, VOLUME } from './common.ts';
 
-export type RestoreOrder = Infer<typeof RESTORE_ORDER.message>;
-export type RestoreReport = Infer<typeof RESTORE_ORDER.report>;
+export type RestoreOrder = Infer<typeof RESTORE_ORDER.body>;
+export type RestoreReport = Infer<typeof RESTORE_ORDER.answer>;
 export type Task = Infer<typeof TASK>;
 export type TaskResult = Infer<typeof RESULT>;
 export type Fill = Infer<typeof FILL>;
@@ -85,21 +86,38 @@ const DEADLINE_MS = 5_000;
 /** The leader repeats this order until the task is done. Otherwise the node abandons the task. */
 export const RESTORE_ORDER = declareOrder({
   actor: 'restore-tasks',
-  message: v.object({ id: text, restore: text, task: TASK }),
-  report: v.variant('state', [
+  body: v.object({ id: text, restore: text, task: TASK }),
+  answer: v.variant('state', [
     // `fault` is why the last attempt failed. The node retries by itself.
     v.object({ state: v.literal('working'), fault: v.optional(FAULT) }),
     v.object({ state: v.literal('done'), status: RESULT }),
   ]),
   deadlineMs: DEADLINE_MS,
+  bytesMax: 1024 * 1024,
   formerly: { method: 'restores.order' },
 });
 
 /** Ends the task with this id, if the node has one. */
 export const CANCEL_ORDER = declareOrder({
   actor: 'restore-cancellations',
-  message: text,
-  report: v.null(),
+  body: text,
+  answer: v.null(),
   deadlineMs: DEADLINE_MS,
   formerly: { method: 'restores.cancel' },
+});
+
+/** Lists the runs of a repository for a user. The body has these fields of a Restore's spec. */
+export const LIST_RUNS = declareMessage({
+  method: 'restores.runs',
+  senders: ['replica'],
+  body: v.object({
+    schedule: v.exactOptional(text),
+    repository: v.exactOptional(
+      v.object({ url: text, secretRef: v.object({ namespace: text, name: text }) }),
+    ),
+  }),
+  answer: v.array(anyRecord()),
+  deadlineMs: 600_000,
+  // Each request runs restic.
+  concurrentMax: 16,
 });

@@ -69,7 +69,7 @@ export function backupNodesOf(
       const isReplica = memberOfPeer(store, peerOfNode(store, node)) !== undefined;
       if (!isReplica && message.kind === 'perform' && 'access' in message.task)
         throw new SkeinError('not-admitted', "only a replica gets the repository's password");
-      const report = await orders.send(BACKUP_ORDER, { node, message }, leadership);
+      const report = await orders.send(BACKUP_ORDER, { node, body: message }, leadership);
       if (!isReplica) expectValid(WORKER_REPORT, report, `the report of ${node}`);
       return report;
     },

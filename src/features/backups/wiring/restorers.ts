@@ -2,6 +2,7 @@
 
 import { rm } from 'node:fs/promises';
 import * as v from 'valibot';
+import { askPeer } from '../../../actors/messages/message.ts';
 import type { Client } from '../../../client/types.ts';
 import type { ControlRoutes } from '../../../control/server.ts';
 import type { LeaderHost, NodeBasics, NodeHost, NodeImages } from '../../../extension/host.ts';
@@ -10,25 +11,29 @@ import { peerOfNode, readAllNodes } from '../../../membership/members.ts';
 import { readBytes, serveBytes } from '../../../mesh/byte-stream.ts';
 import { RESTORER } from '../../../resources/storage/restored-claims.ts';
 import { repositoryOf } from '../kinds/repository-of.ts';
-import type { Restore, RestoreSpec } from '../kinds/restore.ts';
+import type { Restore } from '../kinds/restore.ts';
 import type { Jobs } from '../node/restores/jobs.ts';
 import type { Reader } from '../node/restores/reader.ts';
-import { CANCEL_ORDER, FILL, RESTORE_ORDER, type Restorers } from '../protocol/restore-orders.ts';
+import {
+  CANCEL_ORDER,
+  FILL,
+  LIST_RUNS,
+  RESTORE_ORDER,
+  type Restorers,
+} from '../protocol/restore-orders.ts';
 
 type Replica = { readonly client: Client; readonly images: NodeImages };
 
-/** Lists the runs of a repository for a user. The mesh does not let workers call it. */
-const RUNS_METHOD = 'restores.runs';
-const RUNS_DEADLINE_MS = 600_000;
 const ARCHIVE_PROTOCOL = '/skein/worker/restored-volume/1';
 
 /** The interface through which the leader's restore controller reaches all nodes. */
 export function restorersOf({ config }: NodeBasics, orders: LeaderHost['orders']): Restorers {
   return {
     self: config.nodeName,
-    send: (node, message, leadership) => orders.send(RESTORE_ORDER, { node, message }, leadership),
+    send: (node, message, leadership) =>
+      orders.send(RESTORE_ORDER, { node, body: message }, leadership),
     cancel: async (node, id, leadership) =>
-      void (await orders.send(CANCEL_ORDER, { node, message: id }, leadership)),
+      void (await orders.send(CANCEL_ORDER, { node, body: id }, leadership)),
   };
 }
 
@@ -57,21 +62,17 @@ export function restoreRoutes({ core, config, client }: NodeHost): ControlRoutes
     'DELETE /restores/': (_body, path) => client.delete(kind, keyIn(path)).then(() => ({})),
     'POST /restorable-runs': async (spec) => {
       const { node = config.nodeName } = await repositoryOf(client, spec);
-      const options = { deadlineMs: RUNS_DEADLINE_MS };
-      return {
-        runs: await core.mesh.request(peerOfNode(core.store, node), RUNS_METHOD, spec, options),
-      };
+      const peer = peerOfNode(core.store, node);
+      return { runs: await askPeer(core.mesh, LIST_RUNS, { peer, body: spec }) };
     },
   };
 }
 
 function serveReader(host: NodeBasics, replica: Replica): () => Promise<Reader> {
-  const { mesh, store } = host.core;
+  const { mesh, inbox, store } = host.core;
   let loaded: Promise<Reader> | undefined;
   const reader = (): Promise<Reader> => (loaded ??= loadReader(host, replica));
-  mesh.serve(RUNS_METHOD, async (spec, _from, signal) =>
-    (await reader()).runs(spec as RestoreSpec, signal),
-  );
+  inbox.serve(LIST_RUNS, async (spec, _from, signal) => (await reader()).runs(spec, signal));
   serveBytes(mesh, ARCHIVE_PROTOCOL, async function* (fill, from, signal) {
     const node = readAllNodes(store).find(({ peer }) => peer === from)?.node;
     if (!node || !v.is(FILL, fill))

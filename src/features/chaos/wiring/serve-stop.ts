@@ -3,42 +3,46 @@
  * loaded at the first call.
  */
 
+import type { Inbox } from '../../../actors/messages/inbox.ts';
+import { askPeer, declareMessage, NO_BODY } from '../../../actors/messages/message.ts';
 import type { ReplicaHost } from '../../../extension/host.ts';
 import { messageOf, SkeinError } from '../../../lib/errors.ts';
 import type { Mesh } from '../../../mesh/types.ts';
-import { CHAOS_STOP_METHOD } from '../../../workers/protocol.ts';
-import type { ChaosStopReport, EndedFault } from '../protocol/chaos-stop.ts';
+import { WORKER_CHAOS_STOP } from '../../../workers/protocol.ts';
+import { type ChaosStopReport, ENDED_FAULTS, type EndedFault } from '../protocol/chaos-stop.ts';
 import type { StopComponents } from './stop-chaos.ts';
 
 export type StopChaos = () => Promise<ChaosStopReport>;
 
-/**
- * The mesh request that ends one node's faults, and returns its `EndedFault`s. Workers may not send
- * it.
- */
-const END_FAULTS_METHOD = 'node.end-faults';
-/** One undo command alone may take 10 s. */
-const END_DEADLINE_MS = 15_000;
+/** Ends one node's faults, and returns them. */
+export const END_FAULTS = declareMessage({
+  method: 'node.end-faults',
+  senders: ['replica'],
+  body: NO_BODY,
+  answer: ENDED_FAULTS,
+  // One undo command alone may take 10 s.
+  deadlineMs: 15_000,
+});
 
 /** Lets replicas end the faults of this node. */
-export function serveOwnStop(mesh: Pick<Mesh, 'serve'>): void {
-  mesh.serve(END_FAULTS_METHOD, endOwnFaults);
+export function serveOwnStop(inbox: Inbox): void {
+  inbox.serve(END_FAULTS, endOwnFaults);
 }
 
 /** Serves other replicas and trusted workers, and returns the function that stops all chaos. */
 export function serveStop(
-  components: Omit<StopComponents, 'endFaultsOf'> & { readonly mesh: Mesh },
+  components: Omit<StopComponents, 'endFaultsOf'> & { readonly mesh: Mesh; readonly inbox: Inbox },
   gateway: Pick<ReplicaHost, 'workerOf'>,
 ): StopChaos {
-  const { mesh } = components;
+  const { mesh, inbox } = components;
   const endFaultsOf = async (peer: string) => {
     if (peer === mesh.self) return endOwnFaults();
-    return mesh.request(peer, END_FAULTS_METHOD, null, { deadlineMs: END_DEADLINE_MS });
+    return askPeer(mesh, END_FAULTS, { peer });
   };
   const stop = async () =>
     (await import('./stop-chaos.ts')).stopChaos({ ...components, endFaultsOf });
-  serveOwnStop(mesh);
-  mesh.serve(CHAOS_STOP_METHOD, async (_, from) => {
+  serveOwnStop(inbox);
+  inbox.serve(WORKER_CHAOS_STOP, async (_, from) => {
     if (gateway.workerOf(from).trusted) return stop();
     throw new SkeinError('not-admitted', 'an untrusted worker can end only its own faults');
   });

@@ -3,7 +3,6 @@
  * objects that would start new ones.
  */
 
-import * as v from 'valibot';
 import { identityOf } from '../../../../agents/common/identity.ts';
 import { isNotFound } from '../../../client/errors.ts';
 import type { Client } from '../../../client/types.ts';
@@ -22,17 +21,12 @@ import {
   PAUSED_KINDS,
 } from '../kinds/kinds.ts';
 import { isFinished } from '../kinds/status.ts';
-import {
-  type ChaosStopReport,
-  ENDED_FAULTS,
-  type EndedFault,
-  type StoppedObject,
-} from '../protocol/chaos-stop.ts';
+import type { ChaosStopReport, EndedFault, StoppedObject } from '../protocol/chaos-stop.ts';
 
 export type StopComponents = {
   readonly nodes: () => readonly { readonly node: string; readonly peer: string }[];
   /** Ends the faults of a node, and resolves with its answer, which is not validated yet. */
-  readonly endFaultsOf: (peer: string) => Promise<unknown>;
+  readonly endFaultsOf: (peer: string) => Promise<readonly EndedFault[]>;
   readonly client: Client;
   readonly clock: Clock;
   readonly log: Logger;
@@ -81,8 +75,7 @@ async function sweep({ nodes, endFaultsOf }: StopComponents): Promise<Sweep> {
     for (const { node, peer } of waiting) {
       try {
         const answer = await endFaultsOf(peer);
-        if (v.is(ENDED_FAULTS, answer)) ended.push(...answer.map((one) => ({ ...one, node })));
-        else unreached.push({ node, why: 'its answer is malformed' });
+        ended.push(...answer.map((one) => ({ ...one, node })));
       } catch (error) {
         // remote-failed means that the node does not serve this request, and so has no faults: it
         // runs an older release, or is one of the lab's simulated (hollow) workers.

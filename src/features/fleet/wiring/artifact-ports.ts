@@ -2,8 +2,8 @@
 
 import { levelIn, readThreshold } from '../../../../agents/node/pods/eviction/thresholds.ts';
 import { taggedName } from '../../../../agents/node/pods/images/names.ts';
+import type { Ordering } from '../../../actors/orders/sender.ts';
 import type { NodeBasics, NodeImages } from '../../../extension/host.ts';
-import type { Ordering } from '../../../extension/orders/sender.ts';
 import { withDeadline } from '../../../lib/async.ts';
 import type { Clock } from '../../../lib/clock.ts';
 import { SkeinError } from '../../../lib/errors.ts';

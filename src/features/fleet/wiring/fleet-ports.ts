@@ -1,8 +1,8 @@
 /** Connects the fleet's controllers with the rest of the node. */
 
+import type { Ordering } from '../../../actors/orders/sender.ts';
 import { FLEET_ROTATION_LEVEL, IMAGE_VARIANTS_LEVEL } from '../../../consensus/versions.ts';
 import type { ReplicaHost } from '../../../extension/host.ts';
-import type { Ordering } from '../../../extension/orders/sender.ts';
 import type { FleetPort } from '../../../mesh/fleet/fleet-port.ts';
 import { createFleetTransport } from '../../../mesh/fleet/transport.ts';
 import type { FleetPorts } from '../cluster/ports.ts';

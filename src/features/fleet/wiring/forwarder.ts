@@ -5,17 +5,22 @@
 
 import { once } from 'node:events';
 import { connect, type Socket } from 'node:net';
+import * as v from 'valibot';
+import type { Inbox } from '../../../actors/messages/inbox.ts';
+import { askPeer, declareMessage, NO_BODY } from '../../../actors/messages/message.ts';
 import { withDeadline } from '../../../lib/async.ts';
 import type { Clock } from '../../../lib/clock.ts';
 import { joinHostPort } from '../../../lib/ip.ts';
 import type { Registry } from '../../../lib/metrics.ts';
+import { count } from '../../../lib/schema.ts';
 import { findingOf } from '../../../mesh/dial-failure.ts';
 import { SocketMeter } from '../../../mesh/fleet/fleet-metrics.ts';
 import type { FleetPort } from '../../../mesh/fleet/fleet-port.ts';
 import type { Mesh } from '../../../mesh/types.ts';
 
 export type ForwarderComponents = {
-  readonly mesh: Pick<Mesh, 'serve' | 'request' | 'onPeer'>;
+  readonly mesh: Pick<Mesh, 'request' | 'onPeer'>;
+  readonly inbox: Inbox;
   readonly consensus: { status(): { readonly leader?: string | undefined } };
   readonly clock: Clock;
   readonly metrics: Pick<Registry, 'own'>;
@@ -29,8 +34,15 @@ type Ending = 'destroy' | 'destroySoon';
  * Asks the leader for the address of its fleet port. A node answers with a Target only while it
  * runs the hub, so no connection is forwarded in a circle.
  */
-const TARGET_METHOD = 'fleet.target';
-const DEADLINE_MS = 5000;
+export const FLEET_TARGET = declareMessage({
+  method: 'fleet.target',
+  senders: ['replica'],
+  body: NO_BODY,
+  answer: v.nullable(v.object({ host: v.string(), port: count })),
+  deadlineMs: 5000,
+});
+
+const DIAL_DEADLINE_MS = 5000;
 /** The idle timeout. It is longer than the site and the hub take to give up a silent connection. */
 const SILENCE_MS = 90_000;
 /**
@@ -56,10 +68,10 @@ export class Forwarder {
 
   /** @param host this node's address, at which the other replicas reach `port`. */
   constructor(components: ForwarderComponents, port: FleetPort, host: string) {
-    const { mesh, metrics } = components;
+    const { mesh, inbox, metrics } = components;
     this.#components = components;
     this.#meter = new SocketMeter(metrics.own, 'forwarder');
-    mesh.serve(TARGET_METHOD, async () => (port.ofHub ? { host, port: port.ofHub } : null));
+    inbox.serve(FLEET_TARGET, () => (port.ofHub ? { host, port: port.ofHub } : null));
     mesh.onPeer(({ kind, peer }) => {
       // A leader that loses power does not close its connections. Close them here, or the sites
       // would notice only when their probes time out.
@@ -95,7 +107,7 @@ export class Forwarder {
     const hub = connect({ ...target, noDelay: true, allowHalfOpen: true }).on('error', () => {});
     site.on('close', () => hub.destroy());
     try {
-      const deadline = { deadlineMs: DEADLINE_MS, clock, what: 'the dial' };
+      const deadline = { deadlineMs: DIAL_DEADLINE_MS, clock, what: 'the dial' };
       await withDeadline((signal) => once(hub, 'connect', { signal }), deadline);
     } catch (error) {
       const text = describeFailure(target, error);
@@ -132,11 +144,9 @@ export class Forwarder {
     const { leader } = this.#components.consensus.status();
     if (leader === undefined) return null;
     this.#leader = leader;
-    this.#asking ??= this.#components.mesh
-      .request(leader, TARGET_METHOD, null, { deadlineMs: DEADLINE_MS })
-      .finally(() => {
-        this.#asking = undefined;
-      }) as Promise<Target | null>;
+    this.#asking ??= askPeer(this.#components.mesh, FLEET_TARGET, { peer: leader }).finally(() => {
+      this.#asking = undefined;
+    });
     return this.#asking;
   }
 }

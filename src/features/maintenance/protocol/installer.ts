@@ -5,7 +5,7 @@
  */
 
 import * as v from 'valibot';
-import { declareOrder } from '../../../extension/orders/order.ts';
+import { declareOrder } from '../../../actors/orders/order.ts';
 import { amount, type Infer, listOf, matching } from '../../../lib/schema.ts';
 
 export type InstallerOrder = Infer<typeof ORDER>;
@@ -115,9 +115,10 @@ const REPORT = v.object({
 
 export const INSTALLER_ORDER = declareOrder({
   actor: 'installer',
-  message: ORDER,
-  report: REPORT,
+  body: ORDER,
+  answer: REPORT,
   deadlineMs: 15_000,
+  bytesMax: 1024 * 1024,
   reachesWitnesses: true,
   formerly: { method: 'installer.order' },
 });

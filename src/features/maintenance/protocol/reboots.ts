@@ -1,11 +1,11 @@
 /** What the leader and a node say to each other about a reboot. */
 
 import * as v from 'valibot';
-import { declareOrder } from '../../../extension/orders/order.ts';
+import { declareOrder } from '../../../actors/orders/order.ts';
 import type { Infer } from '../../../lib/schema.ts';
 
-export type RebootOrder = Infer<typeof REBOOT_ORDER.message>;
-export type RebootReport = Infer<typeof REBOOT_ORDER.report>;
+export type RebootOrder = Infer<typeof REBOOT_ORDER.body>;
+export type RebootReport = Infer<typeof REBOOT_ORDER.answer>;
 
 export const REFUSAL_CHARACTERS_MAX = 500;
 
@@ -17,8 +17,8 @@ const shortText = v.pipe(v.string(), v.maxLength(REFUSAL_CHARACTERS_MAX));
  */
 export const REBOOT_ORDER = declareOrder({
   actor: 'rebooter',
-  message: v.object({ endBoot: v.optional(shortText) }),
-  report: v.object({
+  body: v.object({ endBoot: v.optional(shortText) }),
+  answer: v.object({
     bootId: shortText,
     /** True while /run/reboot-required exists, or dnf asks for a reboot. */
     isRequired: v.boolean(),

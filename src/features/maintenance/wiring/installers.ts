@@ -1,9 +1,9 @@
 /** Connects the leader with the installers of all nodes, and each installer with its own node. */
 
+import type { Ordering } from '../../../actors/orders/sender.ts';
 import type { BlobSource } from '../../../contracts/blobs.ts';
 import { type ControlRoutes, ControlUpload } from '../../../control/server.ts';
 import type { NodeBasics, NodeHost } from '../../../extension/host.ts';
-import type { Ordering } from '../../../extension/orders/sender.ts';
 import { hasCode, SkeinError } from '../../../lib/errors.ts';
 import { peerOfNode } from '../../../membership/members.ts';
 import { witnessOfName } from '../../../membership/witness-records.ts';
@@ -25,7 +25,7 @@ export function installersOf(store: StoreReader, { orders, term }: Ordering): In
         'from' in order && { from: order.from.map((one) => peerOfNode(store, one)) };
       const message = { ...order, ...sources };
       try {
-        return await orders.send(INSTALLER_ORDER, { node, message }, { term, signal });
+        return await orders.send(INSTALLER_ORDER, { node, body: message }, { term, signal });
       } catch (cause) {
         if (isWitness || !hasCode(cause, 'remote-failed')) throw cause;
         const text = `${node} takes no orders to upgrade: it is still starting, or its release is too old and must be upgraded with apt`;

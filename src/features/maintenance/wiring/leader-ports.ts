@@ -3,10 +3,10 @@
  * term.
  */
 
+import type { Ordering } from '../../../actors/orders/sender.ts';
 import { WITNESS_LEVEL } from '../../../consensus/versions.ts';
 import { observeVoters } from '../../../extension/disruption/observe-voters.ts';
 import type { ReplicaHost } from '../../../extension/host.ts';
-import type { Ordering } from '../../../extension/orders/sender.ts';
 import { readAllNodes, readMembers } from '../../../membership/members.ts';
 import { readWitnesses } from '../../../membership/witness-records.ts';
 import type { RebootPorts } from '../cluster/reboots/facts.ts';
@@ -20,7 +20,8 @@ export function rebootPorts(
   { orders, term }: Ordering,
 ): RebootPorts {
   return {
-    send: (node, message, signal) => orders.send(REBOOT_ORDER, { node, message }, { term, signal }),
+    send: (node, message, signal) =>
+      orders.send(REBOOT_ORDER, { node, body: message }, { term, signal }),
     observeVoters: () => observeVoters(core, shared.clock),
   };
 }
@@ -44,7 +45,7 @@ export function upgradePorts(
       }),
     level: () => consensus.levels().level,
     observeVoters: () => observeVoters(core, shared.clock),
-    healthOf: (node, signal) => orders.send(HEALTH_ORDER, { node, message: {} }, { term, signal }),
+    healthOf: (node, signal) => orders.send(HEALTH_ORDER, { node, body: {} }, { term, signal }),
     transferLeadership: () => consensus.transferLeadership(),
   };
 }

@@ -70,7 +70,7 @@ export function witnessInstaller(
   );
   return async (body) => {
     const order = restricted(
-      expectValid(INSTALLER_ORDER.message, body, 'the order'),
+      expectValid(INSTALLER_ORDER.body, body, 'the order'),
       await readTrustedKeys(machine.root, components.log),
     );
     const report = await installer.obey(order, AbortSignal.timeout(ORDER_DEADLINE_MS));

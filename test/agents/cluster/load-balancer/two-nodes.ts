@@ -82,7 +82,7 @@ export async function start(t: Test, apiAddress?: ApiAddress) {
         hasLeader: () => true,
         links: () => others.map((node) => ({ node }) as MeshLink),
         serve: (_, handler) => void handlers.set(self, handler),
-        request: async (node, _, { signal }) => handlers.get(node)?.(self, signal),
+        request: async (node, _, signal) => handlers.get(node)?.(self, signal) as never,
       },
     };
   };

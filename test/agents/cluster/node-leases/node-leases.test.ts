@@ -6,6 +6,7 @@ import { isoSeconds } from '../../../../src/lib/iso-seconds.ts';
 import { silentLogger } from '../../../../src/lib/logger.ts';
 import type { Mesh, RequestHandler } from '../../../../src/mesh/types.ts';
 import { connectNodeLeases, type NodeLeases } from '../../../../src/node/agents/node-leases.ts';
+import { withInbox } from '../../../support/inbox.ts';
 import { FakeNodes, node, TestCluster } from '../support.ts';
 
 const namespace = 'kube-node-lease';
@@ -25,7 +26,10 @@ async function start(t: Test, level: number) {
       serve: (_: string, handler: RequestHandler) => handlers.set(self, handler),
       request: (to: string) => handlers.get(to)?.(null, self, new AbortController().signal),
     } as unknown as Mesh;
-    return connectNodeLeases({ mesh, consensus, store, clock, log: silentLogger }, seconds);
+    return connectNodeLeases(
+      { ...withInbox(mesh), consensus, store, clock, log: silentLogger },
+      seconds,
+    );
   };
   const [leader, { readers }] = [connect('a', 4), connect('b', 400)];
   Object.assign(agents, { nodeLeases: { leaseDurationSeconds: 4, requests: leader.requests } });

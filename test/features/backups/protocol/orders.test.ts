@@ -124,7 +124,7 @@ t.test('backup orders: a hook runs for the leader, and not for a deposed one', a
   t.strictSame(await backups.send('w', preHook('freeze'), SCOPE), { kind: 'done' });
   await t.rejects(backups.send('w', preHook('late'), { ...SCOPE, term: 0 }), { code: 'fenced' });
   t.strictSame(commands, ['freeze']);
-  t.strictSame(actorNames().sort(), ['backup-tasks', 'restore-cancellations', 'restore-tasks']);
+  t.strictSame(actorNames().sort(), ['backup-tasks', 'orders.deliver']);
 });
 
 t.test('restore orders: a task runs, and is forgotten when it is cancelled', async (t) => {

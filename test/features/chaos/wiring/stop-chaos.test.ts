@@ -1,13 +1,15 @@
 import t, { type Test } from 'tap';
+import { askPeer } from '../../../../src/actors/messages/message.ts';
 import type { Client } from '../../../../src/client/types.ts';
 import { describeStop } from '../../../../src/features/chaos/cli/chaos-stop.ts';
 import { PAUSE_ANNOTATION } from '../../../../src/features/chaos/kinds/kinds.ts';
-import { serveStop } from '../../../../src/features/chaos/wiring/serve-stop.ts';
+import { END_FAULTS, serveStop } from '../../../../src/features/chaos/wiring/serve-stop.ts';
 import { stopChaos } from '../../../../src/features/chaos/wiring/stop-chaos.ts';
 import { SkeinError } from '../../../../src/lib/errors.ts';
 import { silentLogger as log } from '../../../../src/lib/logger.ts';
-import type { Mesh } from '../../../../src/mesh/types.ts';
-import { CHAOS_STOP_METHOD } from '../../../../src/workers/protocol.ts';
+import type { Mesh, RequestHandler } from '../../../../src/mesh/types.ts';
+import { WORKER_CHAOS_STOP } from '../../../../src/workers/protocol.ts';
+import { withInbox } from '../../../support/inbox.ts';
 import { interceptClient } from '../../../support/intercept-client.ts';
 import { ChaosCluster, WEB } from '../cluster/support.ts';
 
@@ -26,15 +28,18 @@ async function setUp(t: Test) {
   await chaos.create('PodChaos', 'paused', FAILURE, { [PAUSE_ANNOTATION]: 'true' });
   await chaos.create('Schedule', 's', { schedule: '@yearly', type: 'PodChaos', podChaos: FAILURE });
   /** Each node gives its answers in turn, and then has no faults. */
+  const meshOf = (answers: Record<string, unknown[]>) => ({
+    async request(peer: string) {
+      const answer = answers[peer]?.shift() ?? [];
+      if (answer instanceof Error) throw answer;
+      return answer;
+    },
+  });
   const stop = (answers: Record<string, unknown[]>, client: Client = cluster.client) =>
     stopChaos({
       ...{ client, log, clock: cluster.clock },
       nodes: () => Object.keys(answers).map((node) => ({ node, peer: node })),
-      async endFaultsOf(peer) {
-        const answer = answers[peer]?.shift() ?? [];
-        if (answer instanceof Error) throw answer;
-        return answer;
-      },
+      endFaultsOf: (peer) => askPeer(meshOf(answers), END_FAULTS, { peer }),
     });
   return { chaos, stop };
 }
@@ -57,7 +62,7 @@ t.test('chaos stop: it pauses what runs, and names the nodes that it did not rea
     'paused Schedule default/s',
     'paused PodChaos default/x',
     'not reached: down (no route)',
-    'not reached: odd (its answer is malformed)',
+    'not reached: odd (the answer to node.end-faults is malformed at 0.experiment)',
     'Faults on those nodes end within 30 s, or at once by this command on each of them.',
     'To resume one: kubectl annotate KIND NAME experiment.chaos-mesh.org/pause-',
   ]);
@@ -119,11 +124,12 @@ for (const [failures, paused] of [
 
 t.test('chaos stop: of the workers, only a trusted one may stop the cluster', async (t) => {
   const { client, clock } = (await setUp(t)).chaos.cluster;
-  const handlers = new Map<string, (body: unknown, from: string) => Promise<unknown>>();
+  const handlers = new Map<string, RequestHandler>();
   const mesh = { serve: handlers.set.bind(handlers) } as unknown as Mesh;
   const workerOf = (peer: string) => ({ trusted: peer === 'trusted' }) as never;
-  serveStop({ mesh, client, clock, log, nodes: () => [] }, { workerOf });
-  const ask = async (peer: string) => handlers.get(CHAOS_STOP_METHOD)?.(null, peer);
+  serveStop({ ...withInbox(mesh), client, clock, log, nodes: () => [] }, { workerOf });
+  const ask = async (peer: string) =>
+    handlers.get(WORKER_CHAOS_STOP.method)?.(null, peer, AbortSignal.any([]));
   await t.rejects(ask('untrusted'), { code: 'not-admitted' });
   t.match(await ask('trusted'), { paused: [{ name: 's' }, { name: 'x' }] });
 });

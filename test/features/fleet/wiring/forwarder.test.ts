@@ -8,6 +8,7 @@ import t, { type Test } from 'tap';
 import { Forwarder } from '../../../../src/features/fleet/wiring/forwarder.ts';
 import { Instruments } from '../../../../src/lib/instruments.ts';
 import { FleetPort } from '../../../../src/mesh/fleet/fleet-port.ts';
+import { withInbox } from '../../../support/inbox.ts';
 import { MemoryNetwork } from '../../../support/memory-mesh.ts';
 import { until } from '../../../support/until.ts';
 import { VirtualClock } from '../../../support/virtual-clock.ts';
@@ -38,7 +39,8 @@ async function forwardSites(t: Test) {
   network.start('leader').serve('fleet.target', async () => ({ host: HOST, port: hub.port }));
   const forwarder = new Forwarder(
     {
-      ...{ mesh: network.start('follower'), clock: new VirtualClock() },
+      ...withInbox(network.start('follower')),
+      clock: new VirtualClock(),
       consensus: { status: () => ({ leader: 'leader' }) },
       metrics: { own: new Instruments() },
     },
@@ -95,7 +97,8 @@ t.test(
     const target = Promise.withResolvers<object>();
     const forwarder = new Forwarder(
       {
-        mesh: { serve() {}, onPeer: () => () => {}, request: () => target.promise as never },
+        inbox: { serve() {} },
+        mesh: { onPeer: () => () => {}, request: () => target.promise as never },
         clock: new VirtualClock(),
         consensus: { status: () => ({ leader: 'leader' }) },
         metrics: { own: new Instruments() },

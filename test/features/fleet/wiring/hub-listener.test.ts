@@ -9,6 +9,7 @@ import { clusterAddressesOf } from '../../../../src/membership/cluster-addresses
 import { putRecord } from '../../../../src/membership/members.ts';
 import { createFleetTransport } from '../../../../src/mesh/fleet/transport.ts';
 import { createIdentity } from '../../../../src/mesh/identity.ts';
+import { withInbox } from '../../../support/inbox.ts';
 import { createLocalStore } from '../../../support/local-store.ts';
 import { MemoryNetwork } from '../../../support/memory-mesh.ts';
 import { until } from '../../../support/until.ts';
@@ -43,7 +44,7 @@ async function startReplicas(t: Test) {
   const start = (host: string, advertised = host) => {
     const metrics = { own: new Instruments() };
     const listener = new HubListener(
-      { store, consensus, clock, metrics, mesh: network.start(host) },
+      { store, consensus, clock, metrics, ...withInbox(network.start(host)) },
       { fleetPort: port, bindAddress: host, advertiseAddress: [advertised] },
     );
     t.teardown(() => listener.stop());

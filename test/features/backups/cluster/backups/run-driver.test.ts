@@ -90,7 +90,7 @@ async function advance(run: BackupRun, report?: object, laterMs?: number) {
   const nodes = {
     replicas: () => ['a'],
     async send(_node: string, order: object) {
-      orders.push(asReceived(BACKUP_ORDER.message, order));
+      orders.push(asReceived(BACKUP_ORDER.body, order));
       return report ?? Promise.reject(new Error('silence'));
     },
   };

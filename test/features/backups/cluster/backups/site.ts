@@ -259,8 +259,8 @@ export class Site {
         try {
           await this.onOrder(order);
           this.orders.push({ node: name, order });
-          const received = asReceived(BACKUP_ORDER.message, order);
-          return asReceived(BACKUP_ORDER.report, await this.#reach(name).obey(received, signal));
+          const received = asReceived(BACKUP_ORDER.body, order);
+          return asReceived(BACKUP_ORDER.answer, await this.#reach(name).obey(received, signal));
         } finally {
           this.#inFlight--;
         }

@@ -48,7 +48,7 @@ async function setUp(t: Test, claims = ['data']) {
   const restorers: Restorers = {
     self: 'a',
     send: async (_node, order) =>
-      asReceived(RESTORE_ORDER.report, jobs.obey(asReceived(RESTORE_ORDER.message, order))),
+      asReceived(RESTORE_ORDER.answer, jobs.obey(asReceived(RESTORE_ORDER.body, order))),
     cancel: async (_node, id) => jobs.cancel(id),
   };
   const cluster = await startCluster(t, {

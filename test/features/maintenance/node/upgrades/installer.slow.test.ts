@@ -37,8 +37,8 @@ const test = (name: string, body: (t: Test, machine: SmallMachine) => Promise<vo
   );
 
 /** One run of a node's process. */
-const parseOrder = (value: unknown) => expectValid(INSTALLER_ORDER.message, value, 'the order');
-const parseReport = (value: unknown) => expectValid(INSTALLER_ORDER.report, value, 'the report');
+const parseOrder = (value: unknown) => expectValid(INSTALLER_ORDER.body, value, 'the order');
+const parseReport = (value: unknown) => expectValid(INSTALLER_ORDER.answer, value, 'the report');
 
 function startNode(machine: SmallMachine, node: Partial<Machine['node']> = {}) {
   const clock = new VirtualClock();

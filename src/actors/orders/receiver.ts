@@ -1,20 +1,24 @@
 /** Takes the leader's orders on a replica, worker or witness: the one place where they are checked. */
 
 import * as v from 'valibot';
-import type { ActorRef, ActorSystem } from '../../actors/types.ts';
-import { hasCode, SkeinError } from '../../lib/errors.ts';
-import { expectValid, type Infer } from '../../lib/schema.ts';
+import { encode } from '../../lib/codec.ts';
+import { hasCode, messageOf, SkeinError } from '../../lib/errors.ts';
+import { amount, type Infer } from '../../lib/schema.ts';
 import type { Mesh, PeerId } from '../../mesh/types.ts';
-import { ENVELOPE, METHODS, type Order, type Role } from './order.ts';
-import { type Obey, type OrderMessage, type Outcome, orderActor } from './order-actor.ts';
+import type { Inbox } from '../messages/inbox.ts';
+import { askPeer, BYTES_MAX, parseMessage } from '../messages/message.ts';
+import { MessageActor } from '../messages/message-actor.ts';
+import type { ActorSystem } from '../types.ts';
+import { CARRIERS, formerCarrier, type Order, type Role } from './order.ts';
 
 export type ReceiverComponents = {
-  readonly mesh: Pick<Mesh, 'serve' | 'request'>;
+  readonly mesh: Pick<Mesh, 'request'>;
+  readonly inbox: Inbox;
   readonly actors: Pick<ActorSystem, 'spawn'>;
   readonly isReplica: (peer: PeerId) => boolean;
 };
 
-type Served = { readonly order: Order; readonly actor: ActorRef<OrderMessage> };
+type Served = { readonly order: Order; readonly actor: MessageActor<unknown, unknown> };
 
 /** `term` is null for an order that came by a method of release 0.4.0. */
 type Arrival = {
@@ -23,11 +27,7 @@ type Arrival = {
   readonly signal: AbortSignal;
 };
 
-/**
- * Restart the actor quickly and without limit, so that an order that keeps failing does not make
- * other orders wait past their deadlines.
- */
-const SUPERVISION = { restartsMax: Number.POSITIVE_INFINITY, backoffMaxMs: 500 };
+const FORMER_TERM = v.object({ term: amount });
 
 export class OrderReceiver {
   readonly #components: ReceiverComponents;
@@ -40,65 +40,60 @@ export class OrderReceiver {
   constructor(components: ReceiverComponents, role: Role) {
     this.#components = components;
     this.#role = role;
-    components.mesh.serve(METHODS[role].deliver, async (body, from, signal) => {
-      const { actor, term, message } = expectValid(ENVELOPE, body, 'the order');
+    components.inbox.serve(CARRIERS[role].deliver, ({ actor, term, message }, from, signal) => {
       const served = this.#served.get(actor);
       if (served !== undefined) return this.#deliver(served, message, { from, term, signal });
       throw new SkeinError('remote-failed', `the node has no actor ${actor}`);
     });
   }
 
-  /** Spawns the order's actor, which calls `obey` for each message that passes the checks. */
-  serve<M extends v.GenericSchema, R extends v.GenericSchema>(
-    order: Order<M, R>,
-    obey: (message: Infer<M>, signal: AbortSignal) => Promise<Infer<R>>,
+  /** The order's actor calls `obey` for each order that passes the checks. */
+  serve<B extends v.GenericSchema, A extends v.GenericSchema>(
+    order: Order<B, A>,
+    obey: (body: Infer<B>, signal: AbortSignal) => Promise<Infer<A>>,
   ): void {
-    const { mesh, actors } = this.#components;
-    const actor = actors.spawn(orderActor(obey as Obey), {
-      name: order.actor,
-      supervision: SUPERVISION,
-    });
+    const { inbox, actors } = this.#components;
+    const actor = new MessageActor(
+      actors,
+      { name: order.actor, concurrentMax: order.concurrentMax },
+      (body: unknown, _from, signal) => obey(body as Infer<B>, signal),
+    );
     const served = { order, actor };
     this.#served.set(order.actor, served);
     if (order.formerly === undefined || this.#role === 'witness') return;
-    mesh.serve(order.formerly.method, (message, from, signal) =>
-      this.#deliver(served, message, { from, term: null, signal }),
+    inbox.serve(formerCarrier(order.formerly.method), (body, from, signal) =>
+      this.#deliver(served, body, { from, term: null, signal }),
     );
   }
 
-  async #deliver({ order, actor }: Served, body: unknown, arrival: Arrival): Promise<unknown> {
-    if (!this.#components.isReplica(arrival.from))
+  async #deliver({ order, actor }: Served, received: unknown, arrival: Arrival): Promise<unknown> {
+    const { from, term, signal } = arrival;
+    if (!this.#components.isReplica(from))
       throw new SkeinError('not-admitted', 'only a replica may give orders');
-    const message = expectValid(order.message, body, `the order for ${order.actor}`);
-    const { deadlineMs } = order;
-    const { term, signal } = arrival;
+    const body = parseOrder(order, received);
     const before = this.#confirmed;
-    const isConfirmed = await this.#confirm(arrival, deadlineMs);
+    const isConfirmed = await this.#confirm(arrival, order.deadlineMs);
     // An order from a newer leader may have been confirmed while we waited for this confirmation.
     // Compare only with such a term, not with terms confirmed earlier, because a cluster that was
     // rolled back has lower terms than before.
     const newest = this.#confirmed === before ? undefined : this.#confirmed;
     if (!isConfirmed || (term !== null && term < (newest?.term ?? 0))) throw deposed();
     if (term !== null) this.#confirmed = { term };
-    else if (order.formerly?.hasTerm) this.#fenceFormer(body);
-    const answer = await actor.ask<Outcome>(
-      (replyTo) => ({ kind: 'order', message, signal, replyTo }),
-      { deadlineMs, signal },
-    );
-    if (answer.kind === 'failed') {
-      const code = answer.reason === 'rejected' ? 'mailbox-full' : 'deadline-exceeded';
-      throw new SkeinError(code, `the actor ${order.actor} gave no answer (${answer.reason})`);
-    }
-    if (answer.value.kind === 'refused') throw answer.value.error;
-    return answer.value.report;
+    else if (order.formerly?.hasTerm) this.#fenceFormer(received);
+    return actor.ask(body, from, signal).catch((cause: unknown) => {
+      // Never pass on remote-failed: the sender takes that code to mean that this node has not seen
+      // the order.
+      if (cause instanceof SkeinError && cause.code !== 'remote-failed') throw cause;
+      throw new SkeinError('command-failed', messageOf(cause), { cause });
+    });
   }
 
   /**
    * Release 0.4.0 cannot confirm terms, so an order that it sends is refused if its term is below
    * the highest term seen so far.
    */
-  #fenceFormer(body: unknown): void {
-    const { term } = expectValid(v.pick(ENVELOPE, ['term']), body, 'the order');
+  #fenceFormer(received: unknown): void {
+    const { term } = parseMessage(FORMER_TERM, received, 'the order');
     if (term < Math.max(this.#formerTerm, this.#confirmed?.term ?? 0)) throw deposed();
     this.#formerTerm = term;
   }
@@ -108,11 +103,10 @@ export class OrderReceiver {
    * ensures that a delayed order is not obeyed in a later term.
    */
   async #confirm({ from, term, signal }: Arrival, deadlineMs: number): Promise<boolean> {
-    const { confirm } = METHODS[this.#role];
+    const { confirm } = CARRIERS[this.#role];
     try {
-      return (
-        (await this.#components.mesh.request(from, confirm, term, { deadlineMs, signal })) === true
-      );
+      const question = { peer: from, body: term, deadlineMs, signal };
+      return await askPeer(this.#components.mesh, confirm, question);
     } catch (error) {
       // Only release 0.4.0 lacks the confirm method, and no replica runs that release from feature
       // level 5 on. Accept the order only if it came by that release's own method.
@@ -120,6 +114,13 @@ export class OrderReceiver {
       throw error;
     }
   }
+}
+
+/** The mesh cannot check an order's size, because one message carries all kinds of orders. */
+function parseOrder({ actor, body, bytesMax = BYTES_MAX }: Order, received: unknown): unknown {
+  const what = `the order for ${actor}`;
+  if (encode(received).length <= bytesMax) return parseMessage(body, received, what);
+  throw new SkeinError('frame-too-large', `${what} exceeds its limit of ${bytesMax} bytes`);
 }
 
 const deposed = () => new SkeinError('fenced', 'the sender of the order does not lead the cluster');

@@ -1,12 +1,13 @@
 import { readFile } from 'node:fs/promises';
 import t, { type Test } from 'tap';
 import * as v from 'valibot';
-import { declareOrder, METHODS } from '../../src/extension/orders/order.ts';
-import { OrderSender } from '../../src/extension/orders/sender.ts';
+import { DELIVER_ORDER, declareOrder } from '../../src/actors/orders/order.ts';
 import { SkeinError } from '../../src/lib/errors.ts';
 import { MEMBERS_PREFIX } from '../../src/membership/members.ts';
 import type { Mesh } from '../../src/mesh/types.ts';
+import { createOrderSender } from '../../src/node/agents/order-sender.ts';
 import { startCluster } from '../mesh/support.ts';
+import { withInbox } from '../support/inbox.ts';
 import { createLocalStore } from '../support/local-store.ts';
 import { receiverOn } from '../support/orders.ts';
 import { put } from '../support/store-values.ts';
@@ -14,8 +15,8 @@ import { until } from '../support/until.ts';
 
 const REBOOT = declareOrder({
   actor: 'rebooter',
-  message: v.object({ boot: v.string() }),
-  report: v.object({ ended: v.string() }),
+  body: v.object({ boot: v.string() }),
+  answer: v.object({ ended: v.string() }),
   deadlineMs: 10_000,
   formerly: { method: 'test.reboot', hasTerm: true },
 });
@@ -46,9 +47,9 @@ async function startScene(t: Test) {
       return store.revision();
     };
     const ownStore = Object.assign(Object.create(store), { readBarrier });
-    const sender = new OrderSender({ mesh, store: ownStore, ownTerm: () => known });
+    const sender = createOrderSender({ ...withInbox(mesh), store: ownStore, ownTerm: () => known });
     return (term: number, boot: string, node = 'c') =>
-      sender.send(REBOOT, { node, message: { boot } }, { term, signal });
+      sender.send(REBOOT, { node, body: { boot } }, { term, signal });
   };
   const obeyed: string[] = [];
   const { actors, orders } = receiverOn(t, { mesh: c, store });
@@ -116,12 +117,12 @@ t.test('orders: only a replica gives them, in their declared form', async (t) =>
   });
   const send = leader(a);
   await t.rejects(send(1, 7 as never), {
-    code: 'data-damaged',
+    code: 'message-invalid',
     message: /rebooter is malformed at boot/,
   });
   t.strictSame(obeyed, []);
   await t.rejects(send(1, 'garbled'), {
-    code: 'data-damaged',
+    code: 'message-invalid',
     message: /report of c is malformed at ended/,
   });
 });
@@ -153,7 +154,7 @@ t.test('orders: the methods of release 0.4.0 are served to that release alone', 
     code: 'fenced',
   });
   const envelope = { actor: 'rebooter', term: 1, message: { boot: 'unconfirmed' } };
-  await t.rejects(old.request(c.self, METHODS.node.deliver, envelope, OPTIONS), { code: 'fenced' });
+  await t.rejects(old.request(c.self, DELIVER_ORDER.method, envelope, OPTIONS), { code: 'fenced' });
   t.strictSame(obeyed, ['old']);
 });
 
