@@ -33,8 +33,8 @@ export const OWN_CONNECTIONS: Readonly<Record<string, string>> = {
   'src/cli/api/proxy.ts': MACHINE,
   'src/control/admin-access.ts': MACHINE,
   'src/control/client.ts': MACHINE,
-  'src/faults/dns/dns-proxy.ts': DNS,
-  'src/faults/node/confirm.ts': NODES,
+  'src/features/chaos/faults/dns/dns-proxy.ts': DNS,
+  'src/features/chaos/faults/node/confirm.ts': NODES,
   'src/features/certificates/cluster/acme/order.ts': 'an ACME server, through session.ts',
   'src/features/certificates/cluster/acme/proxy-check.ts': NODES,
   'src/features/certificates/cluster/acme/session.ts':

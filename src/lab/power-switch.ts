@@ -8,8 +8,8 @@ import { once } from 'node:events';
 import { constants } from 'node:fs';
 import { open } from 'node:fs/promises';
 import { fileURLToPath } from 'node:url';
-import { POWER_SWITCH } from '../faults/node/whole-machine.ts';
 import type { ProcessId } from '../faults/signals.ts';
+import { POWER_SWITCH } from '../faults/whole-machine.ts';
 import { pathInHost } from './host.ts';
 import type { HostPlan, LabPlan } from './plan.ts';
 

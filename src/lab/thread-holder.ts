@@ -5,7 +5,7 @@
  */
 
 import { setTimeout as delay } from 'node:timers/promises';
-import { attach, nextStop } from '../faults/processes/ptrace.ts';
+import { attach, nextStop } from '../faults/ptrace.ts';
 
 const POLL_MS = 100;
 

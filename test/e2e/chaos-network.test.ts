@@ -8,7 +8,7 @@ import {
   sendDatagrams,
   shortestInHundreds,
   udpIn,
-} from '../faults/network/support/traffic.ts';
+} from '../features/chaos/faults/network/support/traffic.ts';
 import { byApp, ChaosNamespace } from './support/chaos.ts';
 import { TestCluster, waitFor } from './support/cluster.ts';
 

@@ -4,7 +4,7 @@ import { copyFile, cp, readFile, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import t from 'tap';
 import { busyboxImage, readBusybox } from '../../scripts/lib/images.ts';
-import { POWER_SWITCH } from '../../src/faults/node/whole-machine.ts';
+import { POWER_SWITCH } from '../../src/faults/whole-machine.ts';
 import { THIS_MACHINE } from '../../src/features/maintenance/node/upgrades/machine.ts';
 import { buildImageArchive } from '../../src/lab/image-archive.ts';
 import { loadLab } from '../../src/lab/state.ts';

@@ -5,7 +5,7 @@
 
 import type { NodeAgentContext } from '../../../../agents/node/common/node-agent.ts';
 import type { RunningPods } from '../../../../agents/node/common/running-pods.ts';
-import { readBootId } from '../../../faults/boot-id.ts';
+import { readBootId } from '../../../extension/disruption/boot-id.ts';
 import { bootMs } from '../../../faults/lease.ts';
 import type { FaultLease } from '../../../faults/types.ts';
 import { abortableWait, withDeadline } from '../../../lib/async.ts';

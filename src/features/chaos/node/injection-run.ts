@@ -4,7 +4,7 @@
  */
 
 import { createHash } from 'node:crypto';
-import { readBootId } from '../../../faults/boot-id.ts';
+import { readBootId } from '../../../extension/disruption/boot-id.ts';
 import { bootMs, CONFIRMATION_MS, createLease, type Lease } from '../../../faults/lease.ts';
 import { savedCounters } from '../../../faults/saved-counters.ts';
 import { abortableWait, withDeadline } from '../../../lib/async.ts';

@@ -9,9 +9,9 @@ import type { RunningPods } from '../../../../agents/node/common/running-pods.ts
 import { syncQueue } from '../../../../agents/node/common/sync-queue.ts';
 import type { InformerEvent, ReconcileResult } from '../../../client/types.ts';
 import { bootMs, CONFIRMATION_MS, openLeases } from '../../../faults/lease.ts';
-import { heldDown } from '../../../faults/pods/held-down.ts';
 import { messageOf } from '../../../lib/errors.ts';
 import { gauge } from '../../../lib/instruments.ts';
+import { heldDown } from '../faults/pods/held-down.ts';
 import type { Injection } from '../kinds/injection.ts';
 import { CHAOS_KINDS } from '../kinds/kinds.ts';
 import { FaultQuota } from './fault-quota.ts';

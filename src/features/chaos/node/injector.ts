@@ -7,8 +7,8 @@ import type {
   RunningPod,
   RunningPods,
 } from '../../../../agents/node/common/running-pods.ts';
-import type { LocalNode } from '../../../faults/node/action.ts';
 import type { FaultLease } from '../../../faults/types.ts';
+import type { LocalNode } from '../faults/node/action.ts';
 import type { Counters, InjectionSpec, Target, TargetStatus } from '../kinds/injection.ts';
 
 export type { RunningContainer, RunningPod };

@@ -2,7 +2,7 @@ import { mkdirSync, readdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import t, { type Test } from 'tap';
 import type { NodeAgent } from '../../../../agents/node/common/node-agent.ts';
-import { readBootId } from '../../../../src/faults/boot-id.ts';
+import { readBootId } from '../../../../src/extension/disruption/boot-id.ts';
 import { bootMs, type Lease, openLeases } from '../../../../src/faults/lease.ts';
 import { readText, recordOf } from '../../../../src/faults/lease-files.ts';
 import type { InjectionSpec } from '../../../../src/features/chaos/kinds/injection.ts';

@@ -6,9 +6,9 @@
 import { randomBytes } from 'node:crypto';
 import { setTimeout as pause } from 'node:timers/promises';
 import { FREEZES_DIRECTORY, markFrozen } from '../../../../../agents/node/common/freeze-marks.ts';
+import type { ContainerProcess } from '../../../../extension/containers/container-cgroups.ts';
+import { freezing, hasStopped, isFrozen } from '../../../../extension/containers/freezer.ts';
 import { createLease, openLeases } from '../../../../faults/lease.ts';
-import type { ContainerProcess } from '../../../../faults/pods/container-cgroups.ts';
-import { freezing, hasStopped, isFrozen } from '../../../../faults/pods/pod-failure.ts';
 import { SkeinError } from '../../../../lib/errors.ts';
 
 const LEASES = `${FREEZES_DIRECTORY}/leases`;

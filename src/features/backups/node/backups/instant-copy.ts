@@ -9,7 +9,7 @@ import {
   type Survey,
   surveyFiles,
 } from '../../../../../agents/node/common/survey-files.ts';
-import type { ContainerProcess } from '../../../../faults/pods/container-cgroups.ts';
+import type { ContainerProcess } from '../../../../extension/containers/container-cgroups.ts';
 import { SkeinError } from '../../../../lib/errors.ts';
 import { requireContents } from '../../restic/read-part.ts';
 import {

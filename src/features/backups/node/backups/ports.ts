@@ -1,7 +1,7 @@
 /** What the backup agent needs of its node. */
 
 import type { ContainerStreams } from '../../../../contracts/container-streams.ts';
-import type { ContainerProcess } from '../../../../faults/pods/container-cgroups.ts';
+import type { ContainerProcess } from '../../../../extension/containers/container-cgroups.ts';
 import type { BackupSource, ClaimUser } from '../../protocol/backup-orders.ts';
 
 export type Bytes = AsyncIterable<Uint8Array>;

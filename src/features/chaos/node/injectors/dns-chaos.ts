@@ -3,10 +3,10 @@
 import { createReadStream } from 'node:fs';
 import { isIP } from 'node:net';
 import { text } from 'node:stream/consumers';
-import { dnsPlan } from '../../../../faults/dns/dns-plan.ts';
-import type { DnsCounter } from '../../../../faults/dns/wrong-answer.ts';
 import { SkeinError } from '../../../../lib/errors.ts';
 import { familyOf, ofFamily } from '../../../../lib/ip.ts';
+import { dnsPlan } from '../../faults/dns/dns-plan.ts';
+import type { DnsCounter } from '../../faults/dns/wrong-answer.ts';
 import type { DnsChaosSpec } from '../../kinds/schemas/pod-faults.ts';
 import { type ProxiedPod, withProxies } from './with-proxies.ts';
 

@@ -7,9 +7,9 @@ import {
   RESOLVER_ADDRESSES,
   RESOLVER_PORT,
 } from '../../../../../agents/node/common/resolver-address.ts';
-import type { Peer } from '../../../../faults/network/placement.ts';
 import type { FaultLease } from '../../../../faults/types.ts';
 import { joinHostPort } from '../../../../lib/ip.ts';
+import type { Peer } from '../../faults/network/placement.ts';
 import { parseExternalTarget } from '../../kinds/network-chaos.ts';
 
 export type ResolvedTargets = {

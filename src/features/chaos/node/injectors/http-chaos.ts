@@ -1,7 +1,7 @@
 /** Injects HTTPChaos. */
 
-import type { HttpCounter } from '../../../../faults/http/http-fault.ts';
-import { httpPlan } from '../../../../faults/http/http-plan.ts';
+import type { HttpCounter } from '../../faults/http/http-fault.ts';
+import { httpPlan } from '../../faults/http/http-plan.ts';
 import { parseDurationMs } from '../../kinds/duration.ts';
 import type { HttpChaosSpec } from '../../kinds/schemas/pod-faults.ts';
 import { withProxies } from './with-proxies.ts';

@@ -1,9 +1,9 @@
 /** NetworkChaos: translates its spec and targets into an effect and flows. */
 
 import type { Chance, Effect, TokenBucket } from '../../../../faults/network/effect.ts';
-import type { Flow, Peer, PodGroup } from '../../../../faults/network/placement.ts';
-import { applyPodFault, measurePodFault } from '../../../../faults/network/pod-fault.ts';
-import { renewNetworkFault } from '../../../../faults/network/tables.ts';
+import type { Flow, Peer, PodGroup } from '../../faults/network/placement.ts';
+import { applyPodFault, measurePodFault } from '../../faults/network/pod-fault.ts';
+import { renewNetworkFault } from '../../faults/network/tables.ts';
 import { parseDurationMs } from '../../kinds/duration.ts';
 import type { TargetStatus } from '../../kinds/injection.ts';
 import { parsePercent, parseRate, withoutIgnored } from '../../kinds/network-chaos.ts';

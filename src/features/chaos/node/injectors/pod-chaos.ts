@@ -3,12 +3,17 @@
 import { hash } from 'node:crypto';
 import { join } from 'node:path';
 import { sandboxPidOf } from '../../../../../agents/node/common/running-pods.ts';
+import {
+  freezing,
+  hasStopped,
+  isFrozen,
+  refusing,
+} from '../../../../extension/containers/freezer.ts';
 import { readText, replaceText } from '../../../../faults/lease-files.ts';
-import { heldDown, setHeldDown } from '../../../../faults/pods/held-down.ts';
-import { freezing, hasStopped, isFrozen, refusing } from '../../../../faults/pods/pod-failure.ts';
-import { addToTally, tallyOf } from '../../../../faults/pods/tally.ts';
 import { identify, isAlive, type ProcessId, waitGone } from '../../../../faults/signals.ts';
 import { SkeinError } from '../../../../lib/errors.ts';
+import { heldDown, setHeldDown } from '../../faults/pods/held-down.ts';
+import { addToTally, tallyOf } from '../../faults/pods/tally.ts';
 import type { Injector, InjectorContext, RunningPod } from '../injector.ts';
 import { containerOf, injectEach } from './per-target.ts';
 

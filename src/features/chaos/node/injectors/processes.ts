@@ -5,18 +5,18 @@
 
 import { fileURLToPath } from 'node:url';
 import { bootMs } from '../../../../faults/lease.ts';
-import type { IoFault } from '../../../../faults/processes/io/fault.ts';
+import { sleep } from '../../../../lib/async.ts';
+import { SkeinError } from '../../../../lib/errors.ts';
+import { readProcessStat } from '../../../../lib/linux/process-stat.ts';
+import type { IoFault } from '../../faults/processes/io/fault.ts';
 import {
   type OrderedContainer,
   type Report,
   readReport,
   renewOrders,
   writeOrders,
-} from '../../../../faults/processes/orders.ts';
-import type { TimeFault } from '../../../../faults/processes/time/patch.ts';
-import { sleep } from '../../../../lib/async.ts';
-import { SkeinError } from '../../../../lib/errors.ts';
-import { readProcessStat } from '../../../../lib/linux/process-stat.ts';
+} from '../../faults/processes/orders.ts';
+import type { TimeFault } from '../../faults/processes/time/patch.ts';
 import type { TargetStatus } from '../../kinds/injection.ts';
 import { ioFaultOf } from '../../kinds/io-chaos.ts';
 import type { IOChaosSpec, TimeChaosSpec } from '../../kinds/schemas/pod-faults.ts';
@@ -29,12 +29,12 @@ const POLL_MS = 20;
 const REPORT_DEADLINE_MS = 15_000;
 
 export const ioInjector: Injector = processInjector(
-  new URL('../../../../faults/processes/io/main.ts', import.meta.url),
+  new URL('../../faults/processes/io/main.ts', import.meta.url),
   (spec): IoFault => ioFaultOf(spec as IOChaosSpec),
 );
 
 export const timeInjector: Injector = processInjector(
-  new URL('../../../../faults/processes/time/main.ts', import.meta.url),
+  new URL('../../faults/processes/time/main.ts', import.meta.url),
   (spec): TimeFault => timeFaultOf(spec as TimeChaosSpec),
 );
 

@@ -1,10 +1,10 @@
 /** StressChaos: one stress-ng for each container and kind of stressor. */
 
-import { memoryLimitOf, startStress, stressUsage } from '../../../../faults/pods/stress.ts';
-import { addToTally, tallyOf } from '../../../../faults/pods/tally.ts';
 import type { CompanionState } from '../../../../faults/types.ts';
 import { sleep } from '../../../../lib/async.ts';
 import { SkeinError } from '../../../../lib/errors.ts';
+import { memoryLimitOf, startStress, stressUsage } from '../../faults/pods/stress.ts';
+import { addToTally, tallyOf } from '../../faults/pods/tally.ts';
 import type { StressChaosSpec } from '../../kinds/schemas/pod-faults.ts';
 import { planStress } from '../../kinds/stress-chaos.ts';
 import type { Injector } from '../injector.ts';

@@ -1,6 +1,7 @@
 /** For injectors that put a proxy into each target's pod. */
 
 import { type RunningPod, sandboxPidOf } from '../../../../../agents/node/common/running-pods.ts';
+import { SkeinError } from '../../../../lib/errors.ts';
 import {
   ensureProxy,
   type PodNetwork,
@@ -8,8 +9,7 @@ import {
   proxyCounters,
   removeOtherProxies,
   renewProxies,
-} from '../../../../faults/proxy/pod-proxies.ts';
-import { SkeinError } from '../../../../lib/errors.ts';
+} from '../../faults/proxy/pod-proxies.ts';
 import type { Injector, InjectorContext } from '../injector.ts';
 import { injectEach } from './per-target.ts';
 

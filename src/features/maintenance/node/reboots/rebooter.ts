@@ -1,7 +1,7 @@
 /** A node's side of reboots. ../../cluster/reboots/README.md describes the leader's. */
 
-import { readBootId } from '../../../../faults/boot-id.ts';
-import { planRestart, restartHost } from '../../../../faults/node/power.ts';
+import { readBootId } from '../../../../extension/disruption/boot-id.ts';
+import { planRestart, restartHost } from '../../../../extension/disruption/restart-host.ts';
 import { THIS_SYSTEM } from '../../../../host/upgrade-guard.ts';
 import type { Clock } from '../../../../lib/clock.ts';
 import { messageOf } from '../../../../lib/errors.ts';

@@ -11,7 +11,7 @@ import { setTimeout as pause } from 'node:timers/promises';
 import t, { type Test } from 'tap';
 import { wasFrozen } from '../../../../../agents/node/common/freeze-marks.ts';
 import { readLiveFiles } from '../../../../../agents/node/common/live-files.ts';
-import { isFrozen } from '../../../../../src/faults/pods/pod-failure.ts';
+import { isFrozen } from '../../../../../src/extension/containers/freezer.ts';
 import {
   archiveFiles,
   cloneFiles,

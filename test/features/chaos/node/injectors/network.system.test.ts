@@ -13,8 +13,8 @@ import {
 import { Prober } from '../../../../../src/diagnostics/traffic/prober.ts';
 import type { ProberComponents } from '../../../../../src/diagnostics/traffic/protocol.ts';
 import type { Lease } from '../../../../../src/faults/lease.ts';
-import { partitionHost } from '../../../../../src/faults/network/host-partition.ts';
-import { readCounters } from '../../../../../src/faults/network/tables.ts';
+import { partitionHost } from '../../../../../src/features/chaos/faults/network/host-partition.ts';
+import { readCounters } from '../../../../../src/features/chaos/faults/network/tables.ts';
 import type { NetworkChaosSpec } from '../../../../../src/features/chaos/kinds/schemas/pod-faults.ts';
 import type {
   InjectorContext,
@@ -25,6 +25,9 @@ import { type Clock, systemClock } from '../../../../../src/lib/clock.ts';
 import { runCommand } from '../../../../../src/lib/linux/command.ts';
 import { sendSyn } from '../../../../../src/lib/linux/half-open.ts';
 import { tcpSocketIn } from '../../../../../src/lib/linux/network-namespace.ts';
+import { endLease, testLease } from '../../../../faults/support/lease.ts';
+import { enterOwnNetwork } from '../../../../support/unshared.ts';
+import { until } from '../../../../support/until.ts';
 import {
   at,
   connect,
@@ -35,7 +38,7 @@ import {
   OWN_NAMESPACE,
   SERVICES,
   startHost,
-} from '../../../../faults/network/support/host.ts';
+} from '../../faults/network/support/host.ts';
 import {
   connectMs,
   type Endpoint,
@@ -43,10 +46,7 @@ import {
   sendDatagrams,
   shortestInHundreds,
   udpIn,
-} from '../../../../faults/network/support/traffic.ts';
-import { endLease, testLease } from '../../../../faults/support/lease.ts';
-import { enterOwnNetwork } from '../../../../support/unshared.ts';
-import { until } from '../../../../support/until.ts';
+} from '../../faults/network/support/traffic.ts';
 import { injectorContext } from '../support/context.ts';
 
 enterOwnNetwork(import.meta.filename);

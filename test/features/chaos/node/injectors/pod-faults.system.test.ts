@@ -2,9 +2,9 @@
 
 import { existsSync, readlinkSync } from 'node:fs';
 import t, { type Test } from 'tap';
+import { parseCgroups } from '../../../../../src/extension/containers/container-cgroups.ts';
 import { readText } from '../../../../../src/faults/lease-files.ts';
-import { parseCgroups } from '../../../../../src/faults/pods/container-cgroups.ts';
-import { heldDown } from '../../../../../src/faults/pods/held-down.ts';
+import { heldDown } from '../../../../../src/features/chaos/faults/pods/held-down.ts';
 import type {
   InjectorContext,
   LocalTarget,

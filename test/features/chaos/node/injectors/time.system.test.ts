@@ -2,7 +2,7 @@ import { execFileSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import t, { type Test } from 'tap';
 import type { Lease } from '../../../../../src/faults/lease.ts';
-import { withMemory } from '../../../../../src/faults/processes/memory.ts';
+import { withMemory } from '../../../../../src/features/chaos/faults/processes/memory.ts';
 import { timeInjector } from '../../../../../src/features/chaos/node/injectors/processes.ts';
 import { readProcessStat } from '../../../../../src/lib/linux/process-stat.ts';
 import { endLease, shortenLease, testLease } from '../../../../faults/support/lease.ts';
