@@ -4,8 +4,11 @@ import { hash } from 'node:crypto';
 import { mkdir, readFile } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
 import { Argument, Command } from 'commander';
+import {
+  parsePrivateKey,
+  signPackage,
+} from '../src/features/maintenance/packages/package-signature.ts';
 import { messageOf } from '../src/lib/errors.ts';
-import { parsePrivateKey, signPackage } from '../src/lib/package-signature.ts';
 import { buildKind, KINDS, type Kind } from './lib/package/build-package.ts';
 
 type Options = { readonly out: string; readonly signKey?: string; readonly signOnly?: string[] };

@@ -6,11 +6,14 @@ import t from 'tap';
 import { busyboxImage, readBusybox } from '../../scripts/lib/images.ts';
 import { POWER_SWITCH } from '../../src/faults/whole-machine.ts';
 import { THIS_MACHINE } from '../../src/features/maintenance/node/upgrades/machine.ts';
+import {
+  parsePrivateKey,
+  signPackage,
+} from '../../src/features/maintenance/packages/package-signature.ts';
 import { buildImageArchive } from '../../src/lab/image-archive.ts';
 import { loadLab } from '../../src/lab/state.ts';
 import { runCommand } from '../../src/lib/linux/command.ts';
 import { findProgram } from '../../src/lib/linux/find-program.ts';
-import { parsePrivateKey, signPackage } from '../../src/lib/package-signature.ts';
 import { archiveOf } from '../features/charts/cluster/objects.ts';
 import { AlertHook } from '../support/alert-hook.ts';
 import { scratch } from '../support/data-dir.ts';

@@ -25,7 +25,7 @@ const NAME = /^(pvc|snapshot)-[0-9a-f-]{1,64}$/;
  * Returns the directory that pods see as the volume. Pods control everything below it, including
  * symlinks, but cannot replace the directory itself. Rejects with runtime-failed if it is missing,
  * as it is while the volume's image is not mounted. A controller can keep the image mounted with
- * `agents/cluster/common/volume-hold.ts`.
+ * `src/extension/volume-hold.ts`.
  */
 export async function volumeDirectory(
   volumesDir: string,

@@ -4,7 +4,7 @@ import {
   ARCHITECTURE_NAMES,
   formatOf,
   type PackageArchitecture,
-} from '../../../src/lib/package-architectures.ts';
+} from '../../../src/extension/package-architectures.ts';
 import { buildDeb } from './deb.ts';
 import { buildRpm } from './rpm.ts';
 import { buildTarball } from './tarball.ts';

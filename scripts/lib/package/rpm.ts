@@ -7,8 +7,11 @@ import {
   ARCHITECTURES,
   type PackageArchitecture,
   RPM_MARKER,
-} from '../../../src/lib/package-architectures.ts';
-import { LEVELS_CAPABILITY, rpmVersionOf } from '../../../src/lib/package-fields.ts';
+} from '../../../src/extension/package-architectures.ts';
+import {
+  LEVELS_CAPABILITY,
+  rpmVersionOf,
+} from '../../../src/features/maintenance/packages/package-fields.ts';
 import { VERSION } from '../../../src/lib/version.ts';
 import { addDebianPrograms } from './debian-programs.ts';
 import { writeSbom } from './sbom.ts';

@@ -12,9 +12,12 @@ import {
   WITNESS_INSTALLER_FILES,
   witnessUnit,
 } from '../../../src/cli/service-unit.ts';
+import {
+  ARCHITECTURES,
+  type PackageArchitecture,
+} from '../../../src/extension/package-architectures.ts';
 import { FEATURES } from '../../../src/features/index.ts';
 import { SCOPE_DROP_IN } from '../../../src/host/node-process.ts';
-import { ARCHITECTURES, type PackageArchitecture } from '../../../src/lib/package-architectures.ts';
 import { WITNESS_UNIT } from '../../../src/witness/service-paths.ts';
 import { bundle } from './bundle.ts';
 import { copyDocuments } from './documents.ts';

@@ -17,8 +17,8 @@ import {
   writeFile,
 } from 'node:fs/promises';
 import { join } from 'node:path';
+import { signPackage } from '../../../src/features/maintenance/packages/package-signature.ts';
 import { ifMissing } from '../../../src/lib/missing-files.ts';
-import { signPackage } from '../../../src/lib/package-signature.ts';
 import { downloadDebian } from '../package/debian-programs.ts';
 import { type Component, SBOM_SUFFIX, type sbomOf } from '../package/sbom.ts';
 import { withStage } from '../package/stage.ts';

@@ -7,7 +7,7 @@ import { createPublicKey } from 'node:crypto';
 import { globSync } from 'node:fs';
 import { rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { ARCHITECTURE_NAMES, formatOf } from '../../../src/lib/package-architectures.ts';
+import { ARCHITECTURE_NAMES, formatOf } from '../../../src/extension/package-architectures.ts';
 import { runTool, withStage, writeFiles } from '../package/stage.ts';
 import { gzip, template } from '../package/tree.ts';
 import type { Site } from './add-release.ts';

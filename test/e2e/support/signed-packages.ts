@@ -5,7 +5,7 @@ import { copyFile, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { runTool } from '../../../scripts/lib/package/stage.ts';
-import { signPackage } from '../../../src/lib/package-signature.ts';
+import { signPackage } from '../../../src/features/maintenance/packages/package-signature.ts';
 import { builtPackage } from './built-package.ts';
 import { DebianHost } from './debian-hosts.ts';
 import type { LabOwner } from './empty-lab.ts';

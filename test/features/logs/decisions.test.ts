@@ -3,13 +3,13 @@
 import { spawnSync } from 'node:child_process';
 import fc from 'fast-check';
 import t from 'tap';
-import { entryPattern } from '../../../agents/node/pods/runtime/logs/entry-pattern.ts';
 import { logFormat } from '../../../agents/node/pods/runtime/logs/log-formats.ts';
 import { decideDrops, FILES_MAX } from '../../../src/features/logs/keep/retention.ts';
 import { isSelected, recordOf } from '../../../src/features/logs/keep/run-record.ts';
 import type { Pattern } from '../../../src/features/logs/lines/grep.ts';
 import { type Line, mergeByTime } from '../../../src/features/logs/lines/merge.ts';
 import { SEARCH_KINDS } from '../../../src/features/logs/protocol/search.ts';
+import { entryPattern } from '../../../src/features/logs/search/entry-pattern.ts';
 import { criEntryOf, entryOf, podOf } from './log-files.ts';
 
 const sum = (files: readonly { bytes: number }[]) => files.reduce((all, one) => all + one.bytes, 0);

@@ -3,11 +3,11 @@
 import { randomInt } from 'node:crypto';
 import { readdir, readFile, truncate } from 'node:fs/promises';
 import t from 'tap';
+import { serveBytes } from '../../../src/extension/byte-stream.ts';
 import { searchCluster } from '../../../src/features/logs/api/search-cluster.ts';
 import { filesIn, folderOf } from '../../../src/features/logs/keep/kept-files.ts';
 import { SEARCH_PROTOCOL } from '../../../src/features/logs/protocol/stream.ts';
 import { SkeinError } from '../../../src/lib/errors.ts';
-import { serveBytes } from '../../../src/mesh/byte-stream.ts';
 import { until } from '../../support/until.ts';
 import { podOf, type Written } from './log-files.ts';
 import { LogCluster, type LogNode } from './support.ts';

@@ -6,6 +6,7 @@ import type { LoggedRun, LogKeeper } from '../../../agents/node/common/container
 import type { NodeAgent } from '../../../agents/node/common/node-agent.ts';
 import type { ServePath } from '../../../src/api/server/diagnostic-routes.ts';
 import { createLocalClient } from '../../../src/client/local-client.ts';
+import type { OpenBytes } from '../../../src/extension/byte-stream.ts';
 import { searchRoute } from '../../../src/features/logs/api/route.ts';
 import type { SearchedCluster } from '../../../src/features/logs/api/search-cluster.ts';
 import type { SearchEnd, SearchRecord } from '../../../src/features/logs/protocol/search.ts';
@@ -15,7 +16,6 @@ import { systemClock as clock } from '../../../src/lib/clock.ts';
 import { silentLogger as logger } from '../../../src/lib/logger.ts';
 import { seededRandom } from '../../../src/lib/random.ts';
 import { memberKey, putRecord } from '../../../src/membership/members.ts';
-import type { OpenBytes } from '../../../src/mesh/byte-stream.ts';
 import type { Mesh, PeerId } from '../../../src/mesh/types.ts';
 import { allKinds as kinds } from '../../../src/resources/registry.ts';
 import { agentDeps } from '../../agents/node/common/agent-deps.ts';

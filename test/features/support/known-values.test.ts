@@ -4,11 +4,11 @@ import { buffer } from 'node:stream/consumers';
 import { gzipSync } from 'node:zlib';
 import t from 'tap';
 import { pack } from 'tar-stream';
+import { digestOfWord } from '../../../src/extension/secrecy/secret-words.ts';
 import { KnownValues } from '../../../src/features/support/cli/known-values.ts';
 import { outlineOf } from '../../../src/features/support/cli/outline.ts';
 import { redactFile } from '../../../src/features/support/cli/redactor.ts';
 import { SecretFinder } from '../../../src/features/support/cli/secret-finder.ts';
-import { digestOfWord } from '../../../src/lib/secrecy/secret-words.ts';
 
 type Stored = readonly [key: string, object: Record<string, unknown>];
 type Redact = (text: string, path?: string) => string;

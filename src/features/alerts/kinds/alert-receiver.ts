@@ -1,8 +1,8 @@
 /** The kind AlertReceiver: a server outside the site that is notified of the cluster's problems. */
 
 import * as v from 'valibot';
+import { CONDITIONS, HEALTHY_COLUMN } from '../../../extension/kinds/conditions.ts';
 import type { Infer } from '../../../lib/schema.ts';
-import { CONDITIONS, HEALTHY_COLUMN } from '../../../resources/declared/conditions.ts';
 import {
   AGE_COLUMN,
   declareCustomKind,

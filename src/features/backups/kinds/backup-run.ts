@@ -1,7 +1,7 @@
 /** The kind BackupRun: one run of a BackupSchedule, with the state of each step. */
 
+import { CONDITIONS } from '../../../extension/kinds/conditions.ts';
 import type { Infer } from '../../../lib/schema.ts';
-import { CONDITIONS } from '../../../resources/declared/conditions.ts';
 import {
   AGE_COLUMN,
   declareCustomKind,

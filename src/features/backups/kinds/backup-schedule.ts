@@ -1,7 +1,7 @@
 /** The kind BackupSchedule. `validation.ts` has the rules that its schema lacks. */
 
+import { CONDITIONS, HEALTHY_COLUMN } from '../../../extension/kinds/conditions.ts';
 import type { Infer } from '../../../lib/schema.ts';
-import { CONDITIONS, HEALTHY_COLUMN } from '../../../resources/declared/conditions.ts';
 import {
   AGE_COLUMN,
   declareCustomKind,

@@ -1,7 +1,7 @@
 /** The kind Restore: brings a claim, a namespace or a site back from a run of a backup. */
 
+import { CONDITIONS, HEALTHY_COLUMN } from '../../../extension/kinds/conditions.ts';
 import type { Infer } from '../../../lib/schema.ts';
-import { CONDITIONS, HEALTHY_COLUMN } from '../../../resources/declared/conditions.ts';
 import {
   AGE_COLUMN,
   declareCustomKind,

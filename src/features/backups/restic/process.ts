@@ -6,7 +6,6 @@ import { join } from 'node:path';
 import { abortError } from '../../../lib/async.ts';
 import { findProgram, searchPath } from '../../../lib/linux/find-program.ts';
 import { type RunningProgram, startProgram } from '../../../lib/linux/program.ts';
-import { withoutLinks } from '../../../lib/linux/without-links.ts';
 import { openProgramAccess, unproxiedRemedy } from '../../../lib/outbound/programs.ts';
 import { serversOf } from './access.ts';
 import {
@@ -18,6 +17,7 @@ import {
   withoutVanished,
 } from './failure.ts';
 import type { RepositoryAccess } from './schemas.ts';
+import { withoutLinks } from './without-links.ts';
 
 export type ResticOptions = {
   /** For restic's temporary files, which take tens of megabytes. Created if it is missing. */

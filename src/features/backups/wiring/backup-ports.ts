@@ -3,11 +3,11 @@
  */
 
 import type { NodeAgent } from '../../../../agents/node/common/node-agent.ts';
+import { readBytes, serveBytes } from '../../../extension/byte-stream.ts';
 import type { ImagesOfNode, LeaderHost, NodeHost } from '../../../extension/host.ts';
 import { SkeinError } from '../../../lib/errors.ts';
 import { expectValid } from '../../../lib/schema.ts';
 import { memberOfPeer, peerOfNode, readMembers } from '../../../membership/members.ts';
-import { readBytes, serveBytes } from '../../../mesh/byte-stream.ts';
 import { createBackupsAgent } from '../node/backups/backups-agent.ts';
 import type { BackupHost, ClusterState } from '../node/backups/ports.ts';
 import {

@@ -1,11 +1,7 @@
 /** What the declarations of CertificateIssuer and TLSCertificate share. */
 
+import { CONDITIONS, HEALTHY_COLUMN, HEALTHY_PATH } from '../../../extension/kinds/conditions.ts';
 import type { Infer } from '../../../lib/schema.ts';
-import {
-  CONDITIONS,
-  HEALTHY_COLUMN,
-  HEALTHY_PATH,
-} from '../../../resources/declared/conditions.ts';
 import { AGE_COLUMN } from '../../../resources/declared/kind.ts';
 import { about, dateTime, int32, object, text } from '../../../resources/declared/schema.ts';
 

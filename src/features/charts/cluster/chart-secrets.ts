@@ -2,10 +2,10 @@
 
 import { hash } from 'node:crypto';
 import { textsOfArchive } from '../../../extension/releases/chart-archive.ts';
+import { type Redactor, redactorOf } from '../../../extension/secrecy/redactor.ts';
+import { secretValuesOf } from '../../../extension/secrecy/secret-words.ts';
 import type { Clock } from '../../../lib/clock.ts';
 import { runYielding } from '../../../lib/event-loop/time-budget.ts';
-import { type Redactor, redactorOf } from '../../../lib/secrecy/redactor.ts';
-import { secretValuesOf } from '../../../lib/secrecy/secret-words.ts';
 import type { Desired } from './desired.ts';
 import { errorText, givenSecretsOf } from './helm/error-text.ts';
 import type { History, ReleaseRevision } from './history.ts';

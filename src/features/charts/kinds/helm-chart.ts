@@ -1,8 +1,8 @@
 /** The kinds HelmChart and HelmChartConfig: k3s' fields, with rules and a status of our own. */
 
+import { CONDITION, HEALTHY_COLUMN, HEALTHY_PATH } from '../../../extension/kinds/conditions.ts';
 import { DRIFT_CHARACTERS_MAX } from '../../../extension/releases/drift-list.ts';
 import type { Infer } from '../../../lib/schema.ts';
-import { CONDITION, HEALTHY_COLUMN, HEALTHY_PATH } from '../../../resources/declared/conditions.ts';
 import {
   AGE_COLUMN,
   declareCustomKind,

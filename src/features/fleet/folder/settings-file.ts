@@ -1,5 +1,6 @@
 /** Checks the fields of a `fleet.yaml`, Skein's and Rancher's, and those of a Bundle's spec. Pure. */
 
+import { SELECTOR } from '../../../extension/kinds/selector.ts';
 import { parseJson } from '../../../lib/exact-json.ts';
 import { isRecord } from '../../../lib/is-record.ts';
 import { didYouMean } from '../../../lib/near-miss.ts';
@@ -17,7 +18,6 @@ import {
   text,
   toOpenApi,
 } from '../../../resources/declared/schema.ts';
-import { SELECTOR } from '../../../resources/declared/selector.ts';
 import type { JSONSchemaProps, LabelSelector } from '../../../resources/generated/kinds.ts';
 import {
   BUNDLE_SPEC_SCHEMA,

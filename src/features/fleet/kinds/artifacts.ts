@@ -1,7 +1,7 @@
 /** The images and packages that a revision carries from the hub to its sites. Pure. */
 
+import { ARCHITECTURE_NAMES } from '../../../extension/package-architectures.ts';
 import { NODE_ARCHITECTURES } from '../../../lib/architecture.ts';
-import { ARCHITECTURE_NAMES } from '../../../lib/package-architectures.ts';
 import type { Infer } from '../../../lib/schema.ts';
 import {
   about,

@@ -1,9 +1,10 @@
 /** The kind Bundle: what a hub rolls out to its sites. Pure. */
 
 import * as v from 'valibot';
+import { HEALTHY_COLUMN } from '../../../extension/kinds/conditions.ts';
+import { SELECTOR } from '../../../extension/kinds/selector.ts';
 import { isRecord } from '../../../lib/is-record.ts';
 import type { Infer } from '../../../lib/schema.ts';
-import { HEALTHY_COLUMN } from '../../../resources/declared/conditions.ts';
 import {
   AGE_COLUMN,
   declareCustomKind,
@@ -29,7 +30,6 @@ import {
   type Schema,
   text,
 } from '../../../resources/declared/schema.ts';
-import { SELECTOR } from '../../../resources/declared/selector.ts';
 import type { LabelSelector } from '../../../resources/generated/kinds.ts';
 import { CONTENT_SCHEMA } from './bundle-content.ts';
 import type { RevisionSource } from './bundle-revision.ts';

@@ -1,7 +1,7 @@
 /** The conditions of the fleet's kinds. Pure. */
 
 import type * as v from 'valibot';
-import { CONDITIONS, HEALTHY_PATH } from '../../../resources/declared/conditions.ts';
+import { CONDITIONS, HEALTHY_PATH } from '../../../extension/kinds/conditions.ts';
 import type { Schema } from '../../../resources/declared/schema.ts';
 import type { Condition } from '../../../resources/generated/kinds.ts';
 import { CONNECTED } from './names.ts';

@@ -1,7 +1,7 @@
 /** The kind Hub: a site's policy towards its hub. Pure. */
 
 import { SITE_NAME_PATTERN } from '../../../contracts/site-access.ts';
-import { HEALTHY_COLUMN } from '../../../resources/declared/conditions.ts';
+import { HEALTHY_COLUMN } from '../../../extension/kinds/conditions.ts';
 import {
   AGE_COLUMN,
   declareCustomKind,

@@ -5,9 +5,9 @@
  */
 
 import { textsOfArchive } from '../../../extension/releases/chart-archive.ts';
+import { type SecretWords, secretWordsIn } from '../../../extension/secrecy/secret-words.ts';
 import { systemClock } from '../../../lib/clock.ts';
 import { runYielding } from '../../../lib/event-loop/time-budget.ts';
-import { type SecretWords, secretWordsIn } from '../../../lib/secrecy/secret-words.ts';
 import type { BundleSpec } from './bundle.ts';
 import { type BundleContent, packFile, unpackFiles } from './bundle-content.ts';
 import { withChanges } from './content-changes.ts';

@@ -1,7 +1,7 @@
 /** The kind SiteBundle: a site's copy of a Bundle. Pure. */
 
+import { HEALTHY_COLUMN } from '../../../extension/kinds/conditions.ts';
 import type { Infer } from '../../../lib/schema.ts';
-import { HEALTHY_COLUMN } from '../../../resources/declared/conditions.ts';
 import {
   AGE_COLUMN,
   declareCustomKind,

@@ -1,8 +1,8 @@
 /** The kind Site: a cluster as its hub knows it. Pure. */
 
 import { SITE_NAME_PATTERN } from '../../../contracts/site-access.ts';
+import { HEALTHY_COLUMN } from '../../../extension/kinds/conditions.ts';
 import type { Infer } from '../../../lib/schema.ts';
-import { HEALTHY_COLUMN } from '../../../resources/declared/conditions.ts';
 import {
   AGE_COLUMN,
   declareCustomKind,

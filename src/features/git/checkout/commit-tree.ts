@@ -6,9 +6,9 @@ import {
   type TreeEntry,
 } from '../../../../agents/common/manifests/read/file-source.ts';
 import { fileTree } from '../../../../agents/common/manifests/read/file-tree.ts';
+import { type SecretWords, secretWordsOf } from '../../../extension/secrecy/secret-words.ts';
 import { systemClock } from '../../../lib/clock.ts';
 import { runYielding, type Steps, TimeBudget } from '../../../lib/event-loop/time-budget.ts';
-import { type SecretWords, secretWordsOf } from '../../../lib/secrecy/secret-words.ts';
 import { CheckoutError } from './checkout-error.ts';
 import { hasCiphertext, isEncrypted } from './ciphertext.ts';
 import { decrypt, strayCiphertext } from './decrypt.ts';

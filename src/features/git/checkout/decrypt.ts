@@ -3,9 +3,9 @@
  * that the file names.
  */
 
+import { runInSandbox, SandboxError } from '../../../extension/sandbox.ts';
 import { decodeBase64Text } from '../../../lib/decode-text.ts';
 import { maybeFindProgram } from '../../../lib/linux/find-program.ts';
-import { runInSandbox, SandboxError } from '../../../lib/linux/sandbox.ts';
 import { CheckoutError } from './checkout-error.ts';
 import { formatOf } from './ciphertext.ts';
 import type { File } from './entries.ts';

@@ -1,6 +1,6 @@
 /** Classifies the failures of git by its messages, since it has no error codes for them. Pure. */
 
-import type { SandboxError } from '../../../lib/linux/sandbox.ts';
+import type { SandboxError } from '../../../extension/sandbox.ts';
 import { inspectionRemedy } from '../../../lib/outbound/programs.ts';
 import { CheckoutError, type CheckoutReason } from './checkout-error.ts';
 import { type Limits, MIB } from './limits.ts';

@@ -8,9 +8,9 @@ import {
   NEEDS_PLUGIN,
   needsPlugin,
 } from '../../../../agents/common/manifests/read/kustomize-program.ts';
+import { runInSandbox, SandboxError, type SandboxFile } from '../../../extension/sandbox.ts';
 import { systemClock } from '../../../lib/clock.ts';
 import { runYielding, type Steps } from '../../../lib/event-loop/time-budget.ts';
-import { runInSandbox, SandboxError, type SandboxFile } from '../../../lib/linux/sandbox.ts';
 import { CheckoutError } from './checkout-error.ts';
 import type { Entries, File, Folder } from './entries.ts';
 import { tooLarge, tooSlow } from './git-failure.ts';

@@ -1,8 +1,8 @@
 /** Runs a shell script of git commands in the sandbox, on a new bare repository. */
 
+import { runInSandbox, SandboxError, type SandboxRun } from '../../../extension/sandbox.ts';
 import { maybeFindProgram } from '../../../lib/linux/find-program.ts';
 import { installCommand } from '../../../lib/linux/packages.ts';
-import { runInSandbox, SandboxError, type SandboxRun } from '../../../lib/linux/sandbox.ts';
 import { unproxiedRemedy } from '../../../lib/outbound/programs.ts';
 import { CheckoutError } from './checkout-error.ts';
 import { failureOf } from './git-failure.ts';

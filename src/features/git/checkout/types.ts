@@ -1,7 +1,7 @@
 /** What the rest of the feature asks of a repository, and what it gets. */
 
 import type { FileTree } from '../../../../agents/common/manifests/read/file-tree.ts';
-import type { SecretWords } from '../../../lib/secrecy/secret-words.ts';
+import type { SecretWords } from '../../../extension/secrecy/secret-words.ts';
 
 /** A Secret's `data` as the API has it, in base64. */
 export type SecretData = Readonly<Record<string, string>>;

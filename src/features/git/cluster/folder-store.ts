@@ -7,8 +7,8 @@ import { promisify } from 'node:util';
 import { gunzip, gzip } from 'node:zlib';
 import { deleteIfPresent } from '../../../../agents/common/writes.ts';
 import type { Client, ObjectKey } from '../../../client/types.ts';
+import type { SecretWords } from '../../../extension/secrecy/secret-words.ts';
 import { parseJson } from '../../../lib/exact-json.ts';
-import type { SecretWords } from '../../../lib/secrecy/secret-words.ts';
 import { type BundleSpec, canonicalText, digestOfText } from '../../fleet/index.ts';
 import { GIT_REPOSITORIES, type GitRepository } from '../kinds/git-repository.ts';
 

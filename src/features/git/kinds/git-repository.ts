@@ -1,11 +1,8 @@
 /** The kind GitRepository: a branch or tag that this cluster deploys. Pure. */
 
+import { CONDITIONS, HEALTHY_COLUMN, HEALTHY_PATH } from '../../../extension/kinds/conditions.ts';
+import { SELECTOR } from '../../../extension/kinds/selector.ts';
 import type { Infer } from '../../../lib/schema.ts';
-import {
-  CONDITIONS,
-  HEALTHY_COLUMN,
-  HEALTHY_PATH,
-} from '../../../resources/declared/conditions.ts';
 import {
   AGE_COLUMN,
   declareCustomKind,
@@ -24,7 +21,6 @@ import {
   rule,
   text,
 } from '../../../resources/declared/schema.ts';
-import { SELECTOR } from '../../../resources/declared/selector.ts';
 
 export type GitRepository = Stored<typeof GIT_REPOSITORIES>;
 export type GitStatus = Infer<typeof STATUS>;

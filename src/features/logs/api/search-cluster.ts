@@ -2,11 +2,11 @@
 
 import { notFound } from '../../../api/status.ts';
 import type { Client } from '../../../client/types.ts';
+import { type OpenBytes, readBytes } from '../../../extension/byte-stream.ts';
 import type { Clock } from '../../../lib/clock.ts';
 import { SkeinError } from '../../../lib/errors.ts';
 import { TimeBudget } from '../../../lib/event-loop/time-budget.ts';
 import { readAllNodes } from '../../../membership/members.ts';
-import { type OpenBytes, readBytes } from '../../../mesh/byte-stream.ts';
 import type { Mesh } from '../../../mesh/types.ts';
 import { findCondition } from '../../../resources/common/conditions.ts';
 import type { StoreReader } from '../../../store/types.ts';

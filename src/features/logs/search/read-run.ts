@@ -2,7 +2,6 @@
 
 import { promisify } from 'node:util';
 import { gunzip } from 'node:zlib';
-import { entryPattern } from '../../../../agents/node/pods/runtime/logs/entry-pattern.ts';
 import type { LogEntry, LogFormat } from '../../../../agents/node/pods/runtime/logs/log-entries.ts';
 import { openLogFiles } from '../../../../agents/node/pods/runtime/logs/log-files.ts';
 import { messageOf, SkeinError } from '../../../lib/errors.ts';
@@ -12,6 +11,7 @@ import { grepStage, pipeThrough } from '../lines/pipeline.ts';
 import { splitLines } from '../lines/split-lines.ts';
 import { type Search, TIME, timeOf } from '../protocol/node-search.ts';
 import { RECORD_BYTES_MAX } from '../protocol/stream.ts';
+import { entryPattern } from './entry-pattern.ts';
 import type { Seams } from './seams.ts';
 
 /** `lastAt`: an upper bound for the times of the file's lines. */

@@ -9,7 +9,7 @@ import {
   type NodeAgentDeps,
   nodeAgent,
 } from '../../../../agents/node/common/node-agent.ts';
-import { type OpenBytes, serveBytes } from '../../../mesh/byte-stream.ts';
+import { type OpenBytes, serveBytes } from '../../../extension/byte-stream.ts';
 import { namespaceUidOf } from '../keep/namespace-uid.ts';
 import { SEARCH_PROTOCOL } from '../protocol/stream.ts';
 import type { Keeping, LoggingHost, NodeFiles } from './logging-host.ts';

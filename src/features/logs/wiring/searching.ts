@@ -1,6 +1,6 @@
 /** Answers the searches of replicas, which are the only peers that may open the stream. */
 
-import type { OpenBytes } from '../../../mesh/byte-stream.ts';
+import type { OpenBytes } from '../../../extension/byte-stream.ts';
 import { namespaceUidOf } from '../keep/namespace-uid.ts';
 import { recordOf } from '../keep/run-record.ts';
 import type { NodeSearch } from '../protocol/node-search.ts';

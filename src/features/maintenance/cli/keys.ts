@@ -5,8 +5,8 @@ import type { NodeAccess } from '../../../cli/node-access.ts';
 import { formatTable, say } from '../../../cli/output.ts';
 import { PACKAGED_PROGRAM, PROGRAM } from '../../../cli/service-unit.ts';
 import { SkeinError } from '../../../lib/errors.ts';
-import { fingerprintOf, parsePublicKey } from '../../../lib/package-signature.ts';
 import type { UpgradeKey } from '../kinds/upgrade.ts';
+import { fingerprintOf, parsePublicKey } from '../packages/package-signature.ts';
 import { trustKey } from '../witness/trusted-keys.ts';
 import { keysAt } from './objects.ts';
 

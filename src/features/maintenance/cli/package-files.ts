@@ -4,9 +4,9 @@ import { createReadStream } from 'node:fs';
 import { localNode } from '../../../cli/node-access.ts';
 import { controlSocketPath, uploadControl } from '../../../control/client.ts';
 import { messageOf, SkeinError } from '../../../lib/errors.ts';
-import { type PackageFields, readPackageFields } from '../../../lib/package-fields.ts';
-import { verifyPackage } from '../../../lib/package-signature.ts';
 import type { UpgradePackage } from '../kinds/upgrade.ts';
+import { type PackageFields, readPackageFields } from '../packages/package-fields.ts';
+import { verifyPackage } from '../packages/package-signature.ts';
 import { keysAt } from './objects.ts';
 
 type PackageFile = PackageFields & { readonly path: string };

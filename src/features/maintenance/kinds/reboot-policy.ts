@@ -1,10 +1,6 @@
 /** The kind RebootPolicy. Pure. */
 
-import {
-  CONDITIONS,
-  HEALTHY_COLUMN,
-  HEALTHY_PATH,
-} from '../../../resources/declared/conditions.ts';
+import { CONDITIONS, HEALTHY_COLUMN, HEALTHY_PATH } from '../../../extension/kinds/conditions.ts';
 import {
   AGE_COLUMN,
   declareCustomKind,

@@ -1,8 +1,8 @@
 /** The kinds Upgrade and UpgradeKey. Pure. */
 
-import { ARCHITECTURE_NAMES } from '../../../lib/package-architectures.ts';
+import { CONDITIONS, HEALTHY_COLUMN } from '../../../extension/kinds/conditions.ts';
+import { ARCHITECTURE_NAMES } from '../../../extension/package-architectures.ts';
 import type { Infer } from '../../../lib/schema.ts';
-import { CONDITIONS, HEALTHY_COLUMN } from '../../../resources/declared/conditions.ts';
 import {
   AGE_COLUMN,
   declareCustomKind,

@@ -4,9 +4,9 @@ import { chmod, mkdir, readdir, readFile } from 'node:fs/promises';
 import { messageOf } from '../../../lib/errors.ts';
 import type { Logger } from '../../../lib/logger.ts';
 import { ifMissing } from '../../../lib/missing-files.ts';
-import { fingerprintOf, parsePublicKey } from '../../../lib/package-signature.ts';
 import { writePrivateFile } from '../../../lib/private-file.ts';
 import { TRUSTED_KEYS_DIR } from '../../../witness/service-paths.ts';
+import { fingerprintOf, parsePublicKey } from '../packages/package-signature.ts';
 
 export const TRUST_REMEDY = 'run "skein witness trust <signing.pub>" there';
 

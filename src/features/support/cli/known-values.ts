@@ -1,7 +1,12 @@
 /** The secret values of a cluster, and the search for them in a text. Pure. */
 
+import {
+  digestOfWord,
+  RUN,
+  VALUE,
+  WORD_LENGTH_MIN,
+} from '../../../extension/secrecy/secret-words.ts';
 import { isRecord } from '../../../lib/is-record.ts';
-import { digestOfWord, RUN, VALUE, WORD_LENGTH_MIN } from '../../../lib/secrecy/secret-words.ts';
 import { type Span, VALUE_LENGTH_MAX } from './credentials.ts';
 
 /**

@@ -8,9 +8,9 @@ import { escapeControls, toJson } from '../../../cli/describe-why.ts';
 import { warnIfNotCurrent } from '../../../cli/last-known.ts';
 import { clusterCommand, type NodeAccess, nodeOf, nodeToChange } from '../../../cli/node-access.ts';
 import { say, sayAside } from '../../../cli/output.ts';
-import { addUndeleteCommands } from '../../../cli/undelete-commands.ts';
 import { SkeinError } from '../../../lib/errors.ts';
 import type { VolumeReport } from '../../../resources/storage/replicated/report.ts';
+import { addUndeleteCommands } from './undelete-commands.ts';
 
 type OutputFlags = { readonly output: 'text' | 'json' };
 type ChooseFlags = OutputFlags & { readonly yes?: true; readonly force?: true };

@@ -9,7 +9,6 @@ import { fileURLToPath } from 'node:url';
 import { DISK_DEADLINE_MS, runScript } from '../../../../agents/node/common/disk-script.ts';
 import { runCommand } from '../../../lib/linux/command.ts';
 import { searchPath } from '../../../lib/linux/find-program.ts';
-import { socketsOf } from '../../../lib/linux/process-sockets.ts';
 import { emptyNode, nbdExport, SIZE_BYTES_MAX, topNode } from './block-graph.ts';
 import { SERVER_SOCKET } from './block-jobs.ts';
 import {
@@ -22,6 +21,7 @@ import {
 } from './device.ts';
 import { Disconnector } from './disconnector.ts';
 import { FlushProbe } from './flush-probe.ts';
+import { socketsOf } from './process-sockets.ts';
 import { Saved, type VolumePaths } from './run-files.ts';
 import type { StorageDaemon } from './storage-daemon.ts';
 import { orderWrites } from './write-order.ts';

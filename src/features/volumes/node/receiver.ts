@@ -4,7 +4,6 @@ import { randomInt } from 'node:crypto';
 import { existsSync } from 'node:fs';
 import { rm, stat } from 'node:fs/promises';
 import { join } from 'node:path';
-import { setNoDelay } from '../../../lib/linux/process-sockets.ts';
 import { RECEIVER_PORTS } from '../../../resources/storage/replicated/limits.ts';
 import {
   EXPORT_USES,
@@ -18,6 +17,7 @@ import {
 import { IMAGE, inodeOf, prepareImage } from './copy-files.ts';
 import { exportOf, type Scan, type ScrubScan, writeDigests } from './digests.ts';
 import { newKeyPair, writeCredentials } from './keys.ts';
+import { setNoDelay } from './process-sockets.ts';
 import { Saved, type VolumePaths } from './run-files.ts';
 import type { ReceiverState, Step } from './steps.ts';
 import { makeRunDirectory, qemuVersion, StorageDaemon } from './storage-daemon.ts';

@@ -11,9 +11,9 @@ import { Daemon } from '../../../../agents/node/common/daemon.ts';
 import { STORAGE_DAEMON } from '../../../../agents/node/common/replicated-prerequisites.ts';
 import { runCommand } from '../../../lib/linux/command.ts';
 import { findProgram } from '../../../lib/linux/find-program.ts';
-import { listensOn } from '../../../lib/linux/unix-listener.ts';
 import { Qmp } from './qmp.ts';
 import { AS_USER, shareDirectory, type VolumePaths } from './run-files.ts';
+import { listensOn } from './unix-listener.ts';
 
 /** Options of the command line, each with its value. */
 export type DaemonOptions = readonly (readonly [option: string, value: object | string])[];

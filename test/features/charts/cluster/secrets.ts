@@ -1,8 +1,8 @@
 /** Secret values and ciphertext in charts, for the test files of each major version of helm. */
 
 import type { Test } from 'tap';
+import { secretWordsOf } from '../../../../src/extension/secrecy/secret-words.ts';
 import { atOnce } from '../../../../src/lib/event-loop/time-budget.ts';
-import { secretWordsOf } from '../../../../src/lib/secrecy/secret-words.ts';
 import { archiveOf, helmChart } from './objects.ts';
 import { type Site, startSite } from './site.ts';
 

@@ -1,6 +1,7 @@
 /** What is refused before any program runs, and what errors leave out. */
 
 import t from 'tap';
+import { SandboxError } from '../../../../src/extension/sandbox.ts';
 import { accessFiles } from '../../../../src/features/git/checkout/access.ts';
 import { hasCiphertext } from '../../../../src/features/git/checkout/ciphertext.ts';
 import { readAgeKeys } from '../../../../src/features/git/checkout/decrypt.ts';
@@ -8,7 +9,6 @@ import { failureOf } from '../../../../src/features/git/checkout/git-failure.ts'
 import { LIMITS } from '../../../../src/features/git/checkout/limits.ts';
 import { readSigners } from '../../../../src/features/git/checkout/signers.ts';
 import { fullNameOf, transportOf } from '../../../../src/features/git/checkout/source.ts';
-import { SandboxError } from '../../../../src/lib/linux/sandbox.ts';
 import { secretData } from '../support/test-repository.ts';
 import { fails } from './support.ts';
 

@@ -6,8 +6,8 @@ import { createServer } from 'node:http';
 import { createServer as createTls } from 'node:https';
 import t from 'tap';
 import { setUpGitRepo } from '../../../../agents/node/pods/volumes/git-repo.ts';
+import { runInSandbox } from '../../../../src/extension/sandbox.ts';
 import { git } from '../../../../src/features/git/checkout/git.ts';
-import { runInSandbox } from '../../../../src/lib/linux/sandbox.ts';
 import { probeProxy } from '../../../../src/lib/outbound/probe-proxy.ts';
 import { createAuthority, issueForServer } from '../../../../src/lib/x509.ts';
 import {

@@ -4,8 +4,8 @@ import { mkdir, mkdtemp, rm, symlink, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import type { Test } from 'tap';
+import type { SandboxFile } from '../../../../src/extension/sandbox.ts';
 import { runCommand } from '../../../../src/lib/linux/command.ts';
-import type { SandboxFile } from '../../../../src/lib/linux/sandbox.ts';
 
 /** By path. Null removes a file or folder. */
 export type Changes = Readonly<Record<string, SandboxFile | null>>;

@@ -1,7 +1,7 @@
 import { closeSync, existsSync, readFileSync, statSync } from 'node:fs';
 import t from 'tap';
+import { socketsOf } from '../../../../src/features/volumes/node/process-sockets.ts';
 import { koffi } from '../../../../src/lib/linux/ffi.ts';
-import { socketsOf } from '../../../../src/lib/linux/process-sockets.ts';
 import { copyOn } from '../../../../src/resources/storage/replicated/replicated-volume.ts';
 import { MIB, setUp, sh } from './rig.ts';
 import { Writer } from './writer.ts';

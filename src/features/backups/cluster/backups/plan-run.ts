@@ -1,12 +1,12 @@
 /** Lists the steps of a run. Pure. */
 
-import { volumeRefOf } from '../../../../../agents/cluster/common/volume-hold.ts';
 import type {
   PersistentVolume,
   PersistentVolumeClaim,
 } from '../../../../../agents/common/kinds.ts';
 import { controllerOf } from '../../../../../agents/common/owners.ts';
 import { keyOf } from '../../../../client/keys.ts';
+import { volumeRefOf } from '../../../../extension/volume-hold.ts';
 import type { Steps as Work } from '../../../../lib/event-loop/time-budget.ts';
 import { matchesLabelSelector } from '../../../../resources/common/labels.ts';
 import { isScaledAway } from '../../../../resources/core/volumes/storage.ts';

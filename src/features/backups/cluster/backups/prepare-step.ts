@@ -1,15 +1,11 @@
 /** Turns a step into a task for a node, from the cluster as it is now. */
 
 import { hash } from 'node:crypto';
-import {
-  holdReplicated,
-  holdVolume,
-  volumeRefOf,
-} from '../../../../../agents/cluster/common/volume-hold.ts';
 import { allUsersOf } from '../../../../../agents/cluster/common/volume-index.ts';
 import type { PersistentVolumeClaim } from '../../../../../agents/common/kinds.ts';
 import { getIfPresent } from '../../../../../agents/common/writes.ts';
 import { formatKey, keyOf, parseKey } from '../../../../client/keys.ts';
+import { holdReplicated, holdVolume, volumeRefOf } from '../../../../extension/volume-hold.ts';
 import { SkeinError } from '../../../../lib/errors.ts';
 import { unreachable } from '../../../../lib/invariant.ts';
 import { findCondition } from '../../../../resources/common/conditions.ts';

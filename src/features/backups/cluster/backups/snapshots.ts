@@ -5,10 +5,10 @@
  */
 
 import { hash } from 'node:crypto';
-import { releaseVolumes, volumeRefOf } from '../../../../../agents/cluster/common/volume-hold.ts';
 import { controllerOf, controllerReference } from '../../../../../agents/common/owners.ts';
 import { deleteIfPresent } from '../../../../../agents/common/writes.ts';
 import type { Client } from '../../../../client/types.ts';
+import { releaseVolumes, volumeRefOf } from '../../../../extension/volume-hold.ts';
 import { REPLICATED_VOLUMES } from '../../../../resources/storage/replicated/replicated-volume.ts';
 import { copiesDiffer } from '../../../../resources/storage/replicated/scrub.ts';
 import { OBSTACLE_ANNOTATION } from '../../../../resources/storage/replicated/summary.ts';

@@ -1,8 +1,8 @@
 /** Advances the restore of one claim's volume by one step. The README describes the states. */
 
-import { holdVolume, volumeRefOf } from '../../../../../agents/cluster/common/volume-hold.ts';
 import { isNodeReady } from '../../../../../agents/common/host-state.ts';
 import type { PersistentVolumeClaim } from '../../../../../agents/common/kinds.ts';
+import { holdVolume, volumeRefOf } from '../../../../extension/volume-hold.ts';
 import { isFullyBound, SELECTED_NODE } from '../../../../resources/core/volumes/storage.ts';
 import {
   AWAITING_NODES,

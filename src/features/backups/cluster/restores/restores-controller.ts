@@ -5,9 +5,9 @@ import {
   type ControllerDeps,
   controller,
 } from '../../../../../agents/cluster/common/controller.ts';
-import { isHeld } from '../../../../../agents/cluster/common/volume-hold.ts';
 import type { Trigger } from '../../../../../agents/common/until-any.ts';
 import { anyOf, onFirstUse } from '../../../../extension/first-use.ts';
+import { isHeld } from '../../../../extension/volume-hold.ts';
 import { REPLICATED_VOLUMES } from '../../../../resources/storage/replicated/replicated-volume.ts';
 import type { Restorers } from '../../protocol/restore-orders.ts';
 

@@ -1,11 +1,11 @@
 /** The reconciler of Restores. All progress is in their status, so any leader can continue. */
 
 import type { ControllerContext } from '../../../../../agents/cluster/common/controller.ts';
-import { releaseVolumes } from '../../../../../agents/cluster/common/volume-hold.ts';
 import { addVolumeIndexes } from '../../../../../agents/cluster/common/volume-index.ts';
 import { ifFound, sameStatus } from '../../../../../agents/common/writes.ts';
 import { OWN_KEY, runReconciler } from '../../../../client/reconciler.ts';
 import type { KindName, ReconcileResult } from '../../../../client/types.ts';
+import { releaseVolumes } from '../../../../extension/volume-hold.ts';
 import { hasCode } from '../../../../lib/errors.ts';
 import { isoSeconds } from '../../../../lib/iso-seconds.ts';
 import { findCondition } from '../../../../resources/common/conditions.ts';

@@ -3,12 +3,12 @@
  */
 
 import { buffer } from 'node:stream/consumers';
-import { type LiveOptions, readLiveFiles } from '../../../../../agents/node/common/live-files.ts';
-import { type Entry, surveyFiles } from '../../../../../agents/node/common/survey-files.ts';
 import { SkeinError } from '../../../../lib/errors.ts';
 import { FILE_CALL_COMMAND } from '../../../../lib/linux/file-call.ts';
-import { withoutLinks } from '../../../../lib/linux/without-links.ts';
+import { withoutLinks } from '../../restic/without-links.ts';
 import { EXTRACT } from '../common/fill-volume.ts';
+import { type LiveOptions, readLiveFiles } from '../common/live-files.ts';
+import { type Entry, surveyFiles } from '../common/survey-files.ts';
 
 type Paths = readonly Entry['path'][];
 export type Copying = { readonly from: string; readonly to: string; readonly signal: AbortSignal };

@@ -4,14 +4,10 @@
  */
 
 import { dirname } from 'node:path';
-import {
-  type Entry,
-  type Survey,
-  surveyFiles,
-} from '../../../../../agents/node/common/survey-files.ts';
 import type { ContainerProcess } from '../../../../extension/containers/container-cgroups.ts';
 import { SkeinError } from '../../../../lib/errors.ts';
 import { requireContents } from '../../restic/read-part.ts';
+import { type Entry, type Survey, surveyFiles } from '../common/survey-files.ts';
 import {
   type Copying,
   cloneFiles,

@@ -1,11 +1,9 @@
 /** Replaces the files of a volume that no pod has mounted. */
 
 import { open, readlink, stat } from 'node:fs/promises';
-import { type Survey, surveyFiles } from '../../../../../agents/node/common/survey-files.ts';
 import { hasCode, SkeinError } from '../../../../lib/errors.ts';
 import { runCommand } from '../../../../lib/linux/command.ts';
 import { FILE_CALL_COMMAND } from '../../../../lib/linux/file-call.ts';
-import { withoutLinks } from '../../../../lib/linux/without-links.ts';
 import {
   contentsOf,
   readVolume,
@@ -14,6 +12,8 @@ import {
 } from '../../restic/read-part.ts';
 import type { Contents, Restic } from '../../restic/restic.ts';
 import type { Ownership } from '../../restic/schemas.ts';
+import { withoutLinks } from '../../restic/without-links.ts';
+import { type Survey, surveyFiles } from './survey-files.ts';
 
 export type Content = {
   /** The owner and mode of the volume's root. Default: those of the archive's entry `.`. */

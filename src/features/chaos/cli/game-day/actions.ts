@@ -3,7 +3,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { stringify } from 'yaml';
 import type { ApiClient } from '../../../../cli/api/client.ts';
-import { connectWithFailover } from '../../../../cli/api/failover.ts';
 import { escapeControls, toJson } from '../../../../cli/describe-why.ts';
 import { pasteableKubectl, sayAside, sayVerbatim } from '../../../../cli/output.ts';
 import { KUBERNETES_YAML } from '../../../../lib/kubernetes-yaml.ts';
@@ -17,6 +16,7 @@ import {
   readApplicationOf,
 } from './application/application.ts';
 import { planGameDay } from './application/plan.ts';
+import { connectWithFailover } from './failover.ts';
 import { EXIT_CODES, type RunFlags, type TryFlags } from './flags.ts';
 import { fetchLastLines } from './last-lines.ts';
 import { readGameDay } from './read-game-day.ts';

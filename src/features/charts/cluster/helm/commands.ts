@@ -3,8 +3,8 @@
  * `--`, so that helm never reads it as an option. Data from a Secret is passed in files. Pure.
  */
 
+import type { SandboxRun } from '../../../../extension/sandbox.ts';
 import { SkeinError } from '../../../../lib/errors.ts';
-import type { SandboxRun } from '../../../../lib/linux/sandbox.ts';
 import { KUBERNETES_VERSION } from '../../../../lib/version.ts';
 import type { ChartSource, Desired } from '../desired.ts';
 import { DIGEST_LABEL } from '../history.ts';

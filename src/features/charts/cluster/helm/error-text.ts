@@ -3,12 +3,12 @@
  * more people may read the condition than the Secrets. Pure.
  */
 
+import { SandboxError } from '../../../../extension/sandbox.ts';
+import { type Redactor, redactorOf } from '../../../../extension/secrecy/redactor.ts';
+import { secretValuesOf } from '../../../../extension/secrecy/secret-words.ts';
 import { SkeinError } from '../../../../lib/errors.ts';
 import { atOnce } from '../../../../lib/event-loop/time-budget.ts';
-import { SandboxError } from '../../../../lib/linux/sandbox.ts';
 import { inspectionRemedy } from '../../../../lib/outbound/programs.ts';
-import { type Redactor, redactorOf } from '../../../../lib/secrecy/redactor.ts';
-import { secretValuesOf } from '../../../../lib/secrecy/secret-words.ts';
 import type { Desired } from '../desired.ts';
 
 const READ_CHARACTERS_MAX = 8_000;

@@ -2,9 +2,9 @@
 
 import { readFile, stat } from 'node:fs/promises';
 import { join } from 'node:path';
+import { runInSandbox, type SandboxRun } from '../../../../extension/sandbox.ts';
 import { hasCode, messageOf, SkeinError } from '../../../../lib/errors.ts';
 import { findProgram } from '../../../../lib/linux/find-program.ts';
-import { runInSandbox, type SandboxRun } from '../../../../lib/linux/sandbox.ts';
 import type { ChartFault } from '../../kinds/helm-chart.ts';
 import type { Desired } from '../desired.ts';
 import type { ReleaseRecord } from '../history.ts';

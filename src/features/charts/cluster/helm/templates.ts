@@ -1,10 +1,10 @@
 /** Renders a release without a cluster, for a command that shows what would be deployed. */
 
 import { decodeDocument } from '../../../../extension/object-api-port.ts';
+import { runInSandbox, type SandboxRun } from '../../../../extension/sandbox.ts';
 import { messageOf } from '../../../../lib/errors.ts';
 import { isRecord } from '../../../../lib/is-record.ts';
 import { maybeFindProgram } from '../../../../lib/linux/find-program.ts';
-import { runInSandbox, type SandboxRun } from '../../../../lib/linux/sandbox.ts';
 import type { KubeObject } from '../../../../resources/types.ts';
 import type { HelmChart, HelmChartConfig } from '../../kinds/helm-chart.ts';
 import { type Desired, desiredOf } from '../desired.ts';

@@ -2,10 +2,10 @@
 
 import { hash } from 'node:crypto';
 import { platformTag } from '../../../../../agents/node/pods/images/platforms.ts';
+import { ARCHITECTURES } from '../../../../extension/package-architectures.ts';
 import { ARCHITECTURE } from '../../../../lib/architecture.ts';
 import { SkeinError } from '../../../../lib/errors.ts';
 import { KeyedMutex } from '../../../../lib/keyed-mutex.ts';
-import { ARCHITECTURES } from '../../../../lib/package-architectures.ts';
 import { parseImageName } from '../../../../resources/core/pod/image-name.ts';
 import type { Artifacts, CarriedImage, CarriedPackage } from '../../kinds/artifacts.ts';
 import { type HeldImage, heldImages } from '../../kinds/carried-tags.ts';

@@ -6,16 +6,16 @@ import {
 } from '../../../../../agents/common/manifests/ciphertext.ts';
 import type { ManifestObject } from '../../../../../agents/common/manifests/documents.ts';
 import type { Trouble } from '../../../../extension/releases/health.ts';
-import { systemClock } from '../../../../lib/clock.ts';
-import { runYielding } from '../../../../lib/event-loop/time-budget.ts';
-import { parseJson } from '../../../../lib/exact-json.ts';
-import { mergeJson } from '../../../../lib/merge-json.ts';
-import { type Redactor, redactorOf } from '../../../../lib/secrecy/redactor.ts';
+import { type Redactor, redactorOf } from '../../../../extension/secrecy/redactor.ts';
 import {
   type SecretWords,
   secretValuesOf,
   secretWordsIn,
-} from '../../../../lib/secrecy/secret-words.ts';
+} from '../../../../extension/secrecy/secret-words.ts';
+import { systemClock } from '../../../../lib/clock.ts';
+import { runYielding } from '../../../../lib/event-loop/time-budget.ts';
+import { parseJson } from '../../../../lib/exact-json.ts';
+import { mergeJson } from '../../../../lib/merge-json.ts';
 import {
   SECRET_VALUES_ANNOTATION,
   SECRET_WORDS_KEY,

@@ -3,6 +3,7 @@
  * error or warning for each of the others. Pure.
  */
 
+import { SELECTOR } from '../../../../extension/kinds/selector.ts';
 import { isRecord } from '../../../../lib/is-record.ts';
 import type { Infer } from '../../../../lib/schema.ts';
 import {
@@ -20,7 +21,6 @@ import {
   object,
   text,
 } from '../../../../resources/declared/schema.ts';
-import { SELECTOR } from '../../../../resources/declared/selector.ts';
 import {
   BUNDLE_NAME_PATTERN,
   DEPENDENCY_STATES,

@@ -4,7 +4,7 @@
  */
 
 import type { Trouble } from '../../../../extension/releases/health.ts';
-import { redactorOf } from '../../../../lib/secrecy/redactor.ts';
+import { redactorOf } from '../../../../extension/secrecy/redactor.ts';
 import type { Folder } from '../folder-store.ts';
 import type { Delivery } from './delivery.ts';
 

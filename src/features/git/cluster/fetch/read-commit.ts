@@ -3,8 +3,8 @@
 import { hash } from 'node:crypto';
 import { posix } from 'node:path';
 import type { Part } from '../../../../../agents/common/manifests/read/survey.ts';
+import { redactorOf } from '../../../../extension/secrecy/redactor.ts';
 import { messageOf, SkeinError } from '../../../../lib/errors.ts';
-import { redactorOf } from '../../../../lib/secrecy/redactor.ts';
 import {
   BUNDLE_NAME_CHARACTERS_MAX,
   completeSpec,

@@ -1,6 +1,6 @@
 /** Staging: each node fetches and verifies its package. Nothing is installed yet. Pure. */
 
-import { formatOf } from '../../../../lib/package-architectures.ts';
+import { formatOf } from '../../../../extension/package-architectures.ts';
 import type { NodeProgress, UpgradePackage, UpgradeStatus } from '../../kinds/upgrade.ts';
 import type { Preparation } from '../../protocol/installer.ts';
 import { unavailable } from './gates.ts';

@@ -5,6 +5,7 @@
 
 import { chmod, copyFile, mkdir, open, readFile, rm, symlink, writeFile } from 'node:fs/promises';
 import { dirname } from 'node:path';
+import { formatOf } from '../../../../extension/package-architectures.ts';
 import {
   GUARD_DIRECTORY,
   GUARD_UNIT,
@@ -13,7 +14,6 @@ import {
   UNIT_FILE,
   UNIT_LINK,
 } from '../../../../host/upgrade-guard.ts';
-import { formatOf } from '../../../../lib/package-architectures.ts';
 import { syncDirectory, writePrivateFile } from '../../../../lib/private-file.ts';
 import { type Installation, isUnderWay } from '../../protocol/installer.ts';
 import { type Machine, Refusal, THIS_MACHINE } from './machine.ts';

@@ -2,10 +2,10 @@
 
 import { existsSync, readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
+import { RPM_MARKER } from '../../../../extension/package-architectures.ts';
 import { type System, THIS_SYSTEM } from '../../../../host/upgrade-guard.ts';
 import { ARCHITECTURE } from '../../../../lib/architecture.ts';
 import { messageOf, SkeinError } from '../../../../lib/errors.ts';
-import { RPM_MARKER } from '../../../../lib/package-architectures.ts';
 import { VERSION } from '../../../../lib/version.ts';
 
 export type Machine = System & {

@@ -3,8 +3,8 @@
  * or needs a network.
  */
 
-import { formatOf } from '../../../../lib/package-architectures.ts';
-import { type PackageFields, rpmVersionOf, versionOfRpm } from '../../../../lib/package-fields.ts';
+import { formatOf } from '../../../../extension/package-architectures.ts';
+import { type PackageFields, rpmVersionOf, versionOfRpm } from '../../packages/package-fields.ts';
 import { type Machine, Refusal, refuse } from './machine.ts';
 
 /** The checks reject with a Refusal. */

@@ -3,8 +3,8 @@
 import { stat, statfs } from 'node:fs/promises';
 import { resolve } from 'node:path';
 import { exists } from '../../../../lib/missing-files.ts';
-import { readPackageFields } from '../../../../lib/package-fields.ts';
-import { verifyPackage } from '../../../../lib/package-signature.ts';
+import { readPackageFields } from '../../packages/package-fields.ts';
+import { verifyPackage } from '../../packages/package-signature.ts';
 import type { PackageFacts, PackageTerms } from '../../protocol/installer.ts';
 import { type Machine, Refusal, refuse } from './machine.ts';
 import { managerOf } from './package-managers.ts';

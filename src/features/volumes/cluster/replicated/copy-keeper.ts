@@ -1,10 +1,10 @@
 /** Gathers the facts for `decideVolume`, and carries out its action. */
 
 import { inBatches } from '../../../../../agents/cluster/common/batches.ts';
-import { isHeld } from '../../../../../agents/cluster/common/volume-hold.ts';
 import type { Node } from '../../../../../agents/common/kinds.ts';
 import { deleteIfPresent, getIfPresent } from '../../../../../agents/common/writes.ts';
 import { journalSubject } from '../../../../contracts/journal.ts';
+import { isHeld } from '../../../../extension/volume-hold.ts';
 import { runInSharedBudget } from '../../../../lib/event-loop/time-budget.ts';
 import { invariant, unreachable } from '../../../../lib/invariant.ts';
 import { isoSeconds } from '../../../../lib/iso-seconds.ts';

@@ -2,7 +2,7 @@ import { execFileSync } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { glob, mkdir, readdir, readFile, rename, symlink, writeFile } from 'node:fs/promises';
 import t from 'tap';
-import { isHeld } from '../../../../../agents/cluster/common/volume-hold.ts';
+import { isHeld } from '../../../../../src/extension/volume-hold.ts';
 import { runsOf } from '../../../../../src/features/backups/cluster/backups/objects.ts';
 import type { RunStatus } from '../../../../../src/features/backups/kinds/backup-run.ts';
 import {

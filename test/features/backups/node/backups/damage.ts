@@ -5,11 +5,11 @@ import { globSync } from 'node:fs';
 import { readdir, rename, writeFile } from 'node:fs/promises';
 import { buffer } from 'node:stream/consumers';
 import type { Test } from 'tap';
-import { surveyFiles } from '../../../../../agents/node/common/survey-files.ts';
 import {
   fillVolume,
   restoreVolume,
 } from '../../../../../src/features/backups/node/common/fill-volume.ts';
+import { surveyFiles } from '../../../../../src/features/backups/node/common/survey-files.ts';
 import { parseAccess } from '../../../../../src/features/backups/restic/access.ts';
 import { chooseRun } from '../../../../../src/features/backups/restic/choose-run.ts';
 import { listRuns, readIndex } from '../../../../../src/features/backups/restic/layout.ts';

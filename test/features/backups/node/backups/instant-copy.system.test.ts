@@ -10,7 +10,6 @@ import { buffer } from 'node:stream/consumers';
 import { setTimeout as pause } from 'node:timers/promises';
 import t, { type Test } from 'tap';
 import { wasFrozen } from '../../../../../agents/node/common/freeze-marks.ts';
-import { readLiveFiles } from '../../../../../agents/node/common/live-files.ts';
 import { isFrozen } from '../../../../../src/extension/containers/freezer.ts';
 import {
   archiveFiles,
@@ -21,6 +20,7 @@ import {
 import { whileFrozen } from '../../../../../src/features/backups/node/backups/freeze.ts';
 import { copyAtOneInstant } from '../../../../../src/features/backups/node/backups/instant-copy.ts';
 import { openVolume } from '../../../../../src/features/backups/node/backups/open-volume.ts';
+import { readLiveFiles } from '../../../../../src/features/backups/node/common/live-files.ts';
 import { unmountBelow } from '../../../../../src/lib/linux/remove-tree.ts';
 import { scratch } from '../../../../support/data-dir.ts';
 import { DESCRIBE_TREE, MAKE_TREE } from '../../../../support/file-tree.ts';

@@ -3,6 +3,7 @@
 import t from 'tap';
 import { Sequence } from '../../../../../agents/common/manifests/sequence.ts';
 import { decodeDocument } from '../../../../../src/extension/object-api-port.ts';
+import { secretWordsOf } from '../../../../../src/extension/secrecy/secret-words.ts';
 import { render } from '../../../../../src/features/fleet/cluster/bundles/render.ts';
 import { completeSpec } from '../../../../../src/features/fleet/folder/settings-file.ts';
 import type { BundleSpec } from '../../../../../src/features/fleet/kinds/bundle.ts';
@@ -10,7 +11,6 @@ import { withSecretWords } from '../../../../../src/features/fleet/kinds/secret-
 import { partsBySite } from '../../../../../src/features/fleet/kinds/site-settings.ts';
 import { systemClock } from '../../../../../src/lib/clock.ts';
 import { atOnce, TimeBudget } from '../../../../../src/lib/event-loop/time-budget.ts';
-import { secretWordsOf } from '../../../../../src/lib/secrecy/secret-words.ts';
 import { archiveOf } from '../../../charts/cluster/objects.ts';
 
 const wordsOf = (text: string) => atOnce(secretWordsOf(text, ''));

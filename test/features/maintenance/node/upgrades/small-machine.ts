@@ -11,8 +11,8 @@ import { withStage, writeFiles } from '../../../../../scripts/lib/package/stage.
 import { Guard } from '../../../../../src/features/maintenance/node/upgrades/guard.ts';
 import type { Machine } from '../../../../../src/features/maintenance/node/upgrades/machine.ts';
 import { THIS_MACHINE } from '../../../../../src/features/maintenance/node/upgrades/machine.ts';
+import { signPackage } from '../../../../../src/features/maintenance/packages/package-signature.ts';
 import { runCommand } from '../../../../../src/lib/linux/command.ts';
-import { signPackage } from '../../../../../src/lib/package-signature.ts';
 
 export type Contents = {
   readonly fields?: Readonly<Record<string, string>>;

@@ -1,7 +1,7 @@
 /** Lists the files of a volume, to count them and to notice their changes. */
 
 import { createHash } from 'node:crypto';
-import { withoutLinks } from '../../../src/lib/linux/without-links.ts';
+import { withoutLinks } from '../../restic/without-links.ts';
 import { readLiveFiles } from './live-files.ts';
 
 export type Entry = {

@@ -4,7 +4,7 @@
  */
 
 import { hash } from 'node:crypto';
-import { endsStep, type Steps } from '../event-loop/time-budget.ts';
+import { endsStep, type Steps } from '../../lib/event-loop/time-budget.ts';
 
 /**
  * Short digests of the words, so that a long word takes little room. They are not safe to publish:

@@ -7,8 +7,8 @@ import {
   parsePublicKey,
   signPackage,
   verifyPackage,
-} from '../../src/lib/package-signature.ts';
-import { testdir } from '../support/testdir.ts';
+} from '../../../../src/features/maintenance/packages/package-signature.ts';
+import { testdir } from '../../../support/testdir.ts';
 
 const pemOf = (key: KeyObject): string =>
   String(key.export({ type: key.type === 'public' ? 'spki' : 'pkcs8', format: 'pem' }));

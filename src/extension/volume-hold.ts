@@ -3,16 +3,16 @@
  * no lock: a replicated volume still follows its pods, and fails over.
  */
 
-import type { Client } from '../../../src/client/types.ts';
-import type { VolumeRef } from '../../../src/contracts/volume-ref.ts';
-import { nodeOfLocalVolume } from '../../../src/resources/core/volumes/storage.ts';
+import type { PersistentVolume } from '../../agents/common/kinds.ts';
+import type { Client } from '../client/types.ts';
+import type { VolumeRef } from '../contracts/volume-ref.ts';
+import { nodeOfLocalVolume } from '../resources/core/volumes/storage.ts';
 import {
   REPLICATED_DRIVER,
   REPLICATED_VOLUMES,
-} from '../../../src/resources/storage/replicated/replicated-volume.ts';
-import { OBSTACLE_ANNOTATION } from '../../../src/resources/storage/replicated/summary.ts';
-import type { KubeObject } from '../../../src/resources/types.ts';
-import type { PersistentVolume } from '../../common/kinds.ts';
+} from '../resources/storage/replicated/replicated-volume.ts';
+import { OBSTACLE_ANNOTATION } from '../resources/storage/replicated/summary.ts';
+import type { KubeObject } from '../resources/types.ts';
 
 export type Holder = 'backup' | 'restore';
 

@@ -1,9 +1,9 @@
 import { randomBytes } from 'node:crypto';
 import { buffer } from 'node:stream/consumers';
 import t from 'tap';
+import { readBytes, serveBytes } from '../../src/extension/byte-stream.ts';
 import { systemClock as clock } from '../../src/lib/clock.ts';
-import { readBytes, serveBytes } from '../../src/mesh/byte-stream.ts';
-import { startCluster } from './support.ts';
+import { startCluster } from '../mesh/support.ts';
 
 const CONTENT = randomBytes(500_000);
 const { signal } = new AbortController();

@@ -5,8 +5,8 @@
 
 import { readdir, readFile } from 'node:fs/promises';
 import { basename } from 'node:path';
+import { readProcessStat } from '../../../lib/linux/process-stat.ts';
 import { socketsOf } from './process-sockets.ts';
-import { readProcessStat } from './process-stat.ts';
 
 /** A row of /proc/net/unix with the flag of a listening socket. Captures its inode and its path. */
 const LISTENING_ROW = /^\S+ \S+ \S+ 00010000 \S+ \S+ +(\d+) (.+)$/gm;

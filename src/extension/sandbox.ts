@@ -5,16 +5,16 @@
  */
 
 import { pack } from 'tar-stream';
-import { systemClock } from '../clock.ts';
-import { SkeinError } from '../errors.ts';
-import { TimeBudget } from '../event-loop/time-budget.ts';
+import { systemClock } from '../lib/clock.ts';
+import { SkeinError } from '../lib/errors.ts';
+import { TimeBudget } from '../lib/event-loop/time-budget.ts';
+import { attemptCommand, type CommandOutcome } from '../lib/linux/command.ts';
 import {
   openProgramAccess,
   type ProgramAccess,
   type ProgramFailure,
   type ProgramServers,
-} from '../outbound/programs.ts';
-import { attemptCommand, type CommandOutcome } from './command.ts';
+} from '../lib/outbound/programs.ts';
 
 export type SandboxFile = string | Buffer | { readonly linkTo: string };
 

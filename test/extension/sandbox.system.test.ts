@@ -4,9 +4,9 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { type AddressInfo, createServer, type Socket } from 'node:net';
 import t from 'tap';
-import { runCommand } from '../../../src/lib/linux/command.ts';
-import { runInSandbox, type SandboxRun } from '../../../src/lib/linux/sandbox.ts';
-import { testdir } from '../../support/testdir.ts';
+import { runInSandbox, type SandboxRun } from '../../src/extension/sandbox.ts';
+import { runCommand } from '../../src/lib/linux/command.ts';
+import { testdir } from '../support/testdir.ts';
 
 const { signal } = new AbortController();
 const shell = async (script: string, run: Partial<SandboxRun> = {}) =>
@@ -19,7 +19,7 @@ const shell = async (script: string, run: Partial<SandboxRun> = {}) =>
 
 /** For `node -e`: runs `command` in a sandbox whose program is bash. */
 function nodeScript(command: readonly string[]): string {
-  const module = import.meta.resolve('../../../src/lib/linux/sandbox.ts');
+  const module = import.meta.resolve('../../src/extension/sandbox.ts');
   const run = JSON.stringify({
     command,
     programs: { bash: '/bin/bash' },

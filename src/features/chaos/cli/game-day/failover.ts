@@ -1,10 +1,15 @@
 /** A client for commands that must outlive a node: it moves on to a server that still answers. */
 
-import type { ConsoleServer } from '../../contracts/console-session.ts';
-import { SkeinError } from '../../lib/errors.ts';
-import { type ApiClient, type ApiRequest, createApiClient, isRefusal } from './client.ts';
-import { connect } from './connect.ts';
-import { type KubeconfigFlags, KubectlError, readContext } from './kubectl.ts';
+import {
+  type ApiClient,
+  type ApiRequest,
+  createApiClient,
+  isRefusal,
+} from '../../../../cli/api/client.ts';
+import { connect } from '../../../../cli/api/connect.ts';
+import { type KubeconfigFlags, KubectlError, readContext } from '../../../../cli/api/kubectl.ts';
+import type { ConsoleServer } from '../../../../contracts/console-session.ts';
+import { SkeinError } from '../../../../lib/errors.ts';
 
 export type Connection = {
   readonly api: ApiClient;

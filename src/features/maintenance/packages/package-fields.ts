@@ -2,7 +2,7 @@
  * Reads the metadata of a Skein package: from a Debian package's control file, or an rpm's header.
  */
 
-import { SkeinError } from './errors.ts';
+import { SkeinError } from '../../../lib/errors.ts';
 import { isRpm, LEAD_BYTES, readBytes, readDebControl, readRpmHeader } from './package-archives.ts';
 
 export type PackageFields = {

@@ -1,7 +1,7 @@
 import t from 'tap';
+import { redactorOf } from '../../../src/extension/secrecy/redactor.ts';
+import { secretValuesOf, secretWordsOf } from '../../../src/extension/secrecy/secret-words.ts';
 import { atOnce } from '../../../src/lib/event-loop/time-budget.ts';
-import { redactorOf } from '../../../src/lib/secrecy/redactor.ts';
-import { secretValuesOf, secretWordsOf } from '../../../src/lib/secrecy/secret-words.ts';
 
 const ofValues = (yaml: string, shown?: string) => redactorOf(atOnce(secretValuesOf(yaml, shown)));
 

@@ -2,8 +2,8 @@
 
 import { closeSync, readdirSync, readlinkSync } from 'node:fs';
 import { getSystemErrorMessage } from 'node:util';
-import { SkeinError } from '../errors.ts';
-import { koffi } from './ffi.ts';
+import { SkeinError } from '../../../lib/errors.ts';
+import { koffi } from '../../../lib/linux/ffi.ts';
 
 /** These system calls have the same numbers on all architectures, and no wrapper in older glibc. */
 const [PIDFD_OPEN, PIDFD_GETFD] = [434, 438];

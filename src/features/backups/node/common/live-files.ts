@@ -2,9 +2,9 @@
 
 import { createInterface } from 'node:readline';
 import { Readable } from 'node:stream';
-import { SkeinError } from '../../../src/lib/errors.ts';
-import { searchPath } from '../../../src/lib/linux/find-program.ts';
-import { startProgram } from '../../../src/lib/linux/program.ts';
+import { SkeinError } from '../../../../lib/errors.ts';
+import { searchPath } from '../../../../lib/linux/find-program.ts';
+import { startProgram } from '../../../../lib/linux/program.ts';
 
 export type LiveOptions = {
   /** Default: none. */

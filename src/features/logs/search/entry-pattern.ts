@@ -4,7 +4,7 @@
  * more entries than the original pattern would, but never fewer. Pure.
  */
 
-import type { LogFormat } from './log-entries.ts';
+import type { LogFormat } from '../../../../agents/node/pods/runtime/logs/log-entries.ts';
 
 type Pattern = { readonly text: string; readonly ignoreCase: boolean };
 

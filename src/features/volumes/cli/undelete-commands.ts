@@ -4,17 +4,17 @@
  */
 
 import type { Command } from 'commander';
-import { SkeinError } from '../lib/errors.ts';
+import { outputOption } from '../../../cli/arguments.ts';
+import { askToGoOn } from '../../../cli/confirm.ts';
+import { escapeControls, toJson } from '../../../cli/describe-why.ts';
+import { clusterCommand, nodeOf, nodeToChange } from '../../../cli/node-access.ts';
+import { formatTable, say } from '../../../cli/output.ts';
+import { SkeinError } from '../../../lib/errors.ts';
 import type {
   DeletedVolume,
   UndeleteOutcome,
   UndeleteRequest,
-} from '../resources/storage/deleted-volumes.ts';
-import { outputOption } from './arguments.ts';
-import { askToGoOn } from './confirm.ts';
-import { escapeControls, toJson } from './describe-why.ts';
-import { clusterCommand, nodeOf, nodeToChange } from './node-access.ts';
-import { formatTable, say } from './output.ts';
+} from '../../../resources/storage/deleted-volumes.ts';
 
 type ListFlags = { readonly output: 'text' | 'json' };
 type UndeleteFlags = {

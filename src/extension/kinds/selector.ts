@@ -1,6 +1,6 @@
 /** The schema of a label selector in Skein's own kinds. Pure. */
 
-import { checked, choice, list, map, object, rule, text } from './schema.ts';
+import { checked, choice, list, map, object, rule, text } from '../../resources/declared/schema.ts';
 
 const EXPRESSION = checked(
   object({

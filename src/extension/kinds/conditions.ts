@@ -1,7 +1,7 @@
 /** `status.conditions` of Skein's own kinds. */
 
 import * as v from 'valibot';
-import { integer, object, text } from './schema.ts';
+import { integer, object, text } from '../../resources/declared/schema.ts';
 
 /** As metav1.Condition, with fewer required fields. */
 export const CONDITION = object({

@@ -19,7 +19,7 @@ import {
 } from 'node:crypto';
 import { createReadStream } from 'node:fs';
 import { open, stat } from 'node:fs/promises';
-import { SkeinError } from './errors.ts';
+import { SkeinError } from '../../../lib/errors.ts';
 import { isRpm, LEAD_BYTES, readBytes } from './package-archives.ts';
 
 /** Where a file has its signature, or would have it. */

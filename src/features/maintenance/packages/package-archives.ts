@@ -7,7 +7,7 @@
 import { open } from 'node:fs/promises';
 import { promisify } from 'node:util';
 import { gunzip, zstdDecompress } from 'node:zlib';
-import { runCommand } from './linux/command.ts';
+import { runCommand } from '../../../lib/linux/command.ts';
 
 /** The first part of an rpm, of which rpm reads only the magic number and the version. */
 export const LEAD_BYTES = 96;
@@ -76,7 +76,8 @@ export async function readDebControl(path: string): Promise<string> {
   archive.end(await decompress(await readBytes(path, start, bytes)));
   for await (const entry of archive) {
     const chunks = (await Array.fromAsync(entry)) as Buffer[];
-    if (entry.header.name.replace('./', '') === 'control') return Buffer.concat(chunks).toString();
+    if (entry.header.name.replace('../../../lib/', '') === 'control')
+      return Buffer.concat(chunks).toString();
   }
   return '';
 }

@@ -4,9 +4,9 @@ import { abortError, withDeadline } from '../lib/async.ts';
 import type { Clock } from '../lib/clock.ts';
 import { decode, encode } from '../lib/codec.ts';
 import { messageOf, SkeinError } from '../lib/errors.ts';
-import { decodeFailure, encodeFailure } from './container-wire.ts';
-import { Tunnel } from './tunnel.ts';
-import type { Mesh, PeerId } from './types.ts';
+import { decodeFailure, encodeFailure } from '../mesh/container-wire.ts';
+import { Tunnel } from '../mesh/tunnel.ts';
+import type { Mesh, PeerId } from '../mesh/types.ts';
 
 /** `signal` fires when the reader has gone. */
 export type OpenBytes = (
