@@ -6,11 +6,11 @@
 import { createHash } from 'node:crypto';
 import { readBootId } from '../../../extension/disruption/boot-id.ts';
 import { bootMs, CONFIRMATION_MS, createLease, type Lease } from '../../../faults/lease.ts';
-import { savedCounters } from '../../../faults/saved-counters.ts';
 import { abortableWait, withDeadline } from '../../../lib/async.ts';
 import type { Timer } from '../../../lib/clock.ts';
 import { messageOf } from '../../../lib/errors.ts';
 import { counter } from '../../../lib/instruments.ts';
+import { savedCounters } from '../faults/saved-counters.ts';
 import type {
   EndReason,
   ExperimentReference,

@@ -4,8 +4,8 @@
  * a process that the lease's watchdog starts.
  */
 
-import type { Evidence } from '../../../../faults/saved-counters.ts';
 import type { FaultLease } from '../../../../faults/types.ts';
+import type { Evidence } from '../saved-counters.ts';
 
 /** Called twice a second while the fault lasts. Returns the counters that show its effect. */
 export type Hold = () => Promise<Evidence>;

@@ -3,12 +3,12 @@
 import { existsSync, realpathSync } from 'node:fs';
 import { type FileHandle, open, stat, statfs, unlink, writeFile } from 'node:fs/promises';
 import { bootMs, entriesOf, readText } from '../../../../faults/lease-files.ts';
-import type { Evidence } from '../../../../faults/saved-counters.ts';
 import { requireServiceOnMachine, requireWholeMachine } from '../../../../faults/whole-machine.ts';
 import { messageOf, SkeinError } from '../../../../lib/errors.ts';
 import { runCommand } from '../../../../lib/linux/command.ts';
 import { deviceNumber } from '../../../../lib/linux/device-number.ts';
 import { findProgram } from '../../../../lib/linux/find-program.ts';
+import type { Evidence } from '../saved-counters.ts';
 import type { Action } from './action.ts';
 
 type Throttle = {

@@ -6,8 +6,8 @@
 
 import { setTimeout as delay } from 'node:timers/promises';
 import { bootMs, CONFIRMATION_MS, leaseOf } from '../../../../faults/lease.ts';
-import { saveCounters } from '../../../../faults/saved-counters.ts';
 import { messageOf } from '../../../../lib/errors.ts';
+import { saveCounters } from '../saved-counters.ts';
 import { loadAction, readOrder } from './actions.ts';
 import { type Answer, confirm } from './confirm.ts';
 

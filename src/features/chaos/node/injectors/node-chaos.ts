@@ -5,13 +5,13 @@
 
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { leaseOf } from '../../../../faults/lease.ts';
-import { savedCounters } from '../../../../faults/saved-counters.ts';
 import { CONTROL_BLOCK_VARIABLE } from '../../../../faults/shim-control.ts';
 import { messageOf, SkeinError } from '../../../../lib/errors.ts';
 import { invariant, unreachable } from '../../../../lib/invariant.ts';
 import type { NodeFault } from '../../faults/node/actions.ts';
 import { bootedAtMs } from '../../faults/node/clock.ts';
 import { standInFailure, startNodeFault } from '../../faults/node/start.ts';
+import { savedCounters } from '../../faults/saved-counters.ts';
 import { parseDurationMs } from '../../kinds/duration.ts';
 import type { Counters, NodeOrder } from '../../kinds/injection.ts';
 import { drainNoteOf } from '../../kinds/node-chaos.ts';

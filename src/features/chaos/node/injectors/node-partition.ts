@@ -1,8 +1,8 @@
 /** The partition of a NodeChaos: what this node cuts, and whether that has isolated it. */
 
 import type { MeshLink } from '../../../../../agents/node/common/members.ts';
-import { savedCounters } from '../../../../faults/saved-counters.ts';
 import type { HostPartition } from '../../faults/network/host-partition.ts';
+import { savedCounters } from '../../faults/saved-counters.ts';
 import type { Counters } from '../../kinds/injection.ts';
 import type { InjectorContext } from '../injector.ts';
 

@@ -10,7 +10,6 @@ import t, { type Test } from 'tap';
 import { createAuthority, issueServing } from '../../../../../src/api/auth/pki.ts';
 import type { Lease } from '../../../../../src/faults/lease.ts';
 import { entriesOf, readText } from '../../../../../src/faults/lease-files.ts';
-import { savedCounters } from '../../../../../src/faults/saved-counters.ts';
 import {
   identify,
   isAlive,
@@ -21,6 +20,7 @@ import {
 import type { Watch } from '../../../../../src/features/chaos/faults/node/actions.ts';
 import { confirm } from '../../../../../src/features/chaos/faults/node/confirm.ts';
 import { startNodeFault } from '../../../../../src/features/chaos/faults/node/start.ts';
+import { savedCounters } from '../../../../../src/features/chaos/faults/saved-counters.ts';
 import { removeFaults } from '../../../../../src/host/end-faults.ts';
 import { waitUntil } from '../../../../../src/lab/wait.ts';
 import { endLease, shortenLease, testLease } from '../../../../faults/support/lease.ts';

@@ -1,7 +1,7 @@
 import t, { type Test } from 'tap';
 import type { MeshLink } from '../../../../../agents/node/common/members.ts';
-import { saveCounters } from '../../../../../src/faults/saved-counters.ts';
 import type { FaultLease } from '../../../../../src/faults/types.ts';
+import { saveCounters } from '../../../../../src/features/chaos/faults/saved-counters.ts';
 import type { NodeOrder } from '../../../../../src/features/chaos/kinds/injection.ts';
 import {
   cutOf,

@@ -4,8 +4,8 @@
  */
 
 import { join } from 'node:path';
-import { readText, replaceText } from './lease-files.ts';
-import type { FaultLease } from './types.ts';
+import { readText, replaceText } from '../../../faults/lease-files.ts';
+import type { FaultLease } from '../../../faults/types.ts';
 
 export type Evidence = Readonly<Record<string, number>>;
 
