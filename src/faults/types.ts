@@ -85,3 +85,9 @@ export interface FaultLease {
   /** The names of the recorded changes and companions, including those of an earlier process. */
   names(): Promise<readonly string[]>;
 }
+
+/**
+ * The file that tells the lease's undo commands that the node is being removed. They must not
+ * restart Skein then, because it would create a new cluster.
+ */
+export const resetFileOf = ({ directory }: FaultLease): string => `${directory}/node-reset`;

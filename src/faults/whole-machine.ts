@@ -1,9 +1,9 @@
 /** Tells a machine from a container or lab host, whose clock, disk and kernel are not its own. */
 
 import { existsSync, readlinkSync } from 'node:fs';
-import { unitOf } from '../features/chaos/faults/node/daemon.ts';
 import { SkeinError } from '../lib/errors.ts';
 import { readText } from './lease-files.ts';
+import { unitOf } from './units.ts';
 
 /** The FIFO through which a lab host asks the lab to restart it. Only lab hosts have it. */
 export const POWER_SWITCH = '/run/skein-lab-power';

@@ -5,8 +5,7 @@
 
 import { rmdir, writeFile } from 'node:fs/promises';
 import { type Lease, openLeases } from '../faults/lease.ts';
-import { LEASE_DIRECTORY } from '../faults/types.ts';
-import { resetFileOf } from '../features/chaos/faults/node/daemon.ts';
+import { LEASE_DIRECTORY, resetFileOf } from '../faults/types.ts';
 import { SkeinError } from '../lib/errors.ts';
 
 /**

@@ -6,9 +6,9 @@
 
 import { isRecord } from '../lib/is-record.ts';
 import { jsonOrUndefined } from '../lib/json-or-undefined.ts';
+import { isConditionTrue } from './common/conditions.ts';
 import { CLASS_ANNOTATION, DEFAULT_CLASS_ANNOTATIONS } from './core/volumes/storage.ts';
 import type { Job } from './generated/kinds.ts';
-import { isFinished } from './portable.ts';
 import type { KubeObject } from './types.ts';
 
 /** A field, and its value in the old cluster. The value is absent if the field was. */
@@ -83,5 +83,6 @@ export function formerValuesOf(kind: Kind, object: KubeObject): FormerValue[] {
 
 /** The former `suspend` keeps the copy of a finished Job suspended until it has its final status. */
 function isHeldBack(job: Job): boolean {
-  return job.spec.suspend === true && !isFinished({ resource: 'jobs.batch', object: job });
+  const isFinished = isConditionTrue(job, 'Complete') || isConditionTrue(job, 'Failed');
+  return job.spec.suspend === true && !isFinished;
 }

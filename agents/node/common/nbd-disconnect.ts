@@ -4,7 +4,7 @@
  * that made them.
  */
 
-import { NETLINK_GENERIC } from '../../../src/lib/linux/nbd-netlink.ts';
+import { NETLINK_GENERIC } from '../../../src/lib/linux/netlink.ts';
 import { runScript } from './disk-script.ts';
 
 /**

@@ -18,9 +18,15 @@ export type References = {
 const FILE = /(new URL\(\s*(['`]))([^'`]+)(\2,\s*import\.meta\.url)/g;
 const REQUIRE = /createRequire\(import\.meta\.url\)\(\s*'([^']+)'/g;
 
-/** The name in `lib/` of the entry that is built from a TypeScript file, without `.js`. */
+/**
+ * The name in `lib/` of the entry that is built from a TypeScript file, without `.js`.
+ *
+ * The programs of faults are named `faults-...` in every release. A lease records the path of its
+ * undo program, and the package may be replaced before the lease ends.
+ */
 export function entryName(file: string): string {
-  return file.replace(/^src\/|\.ts$/g, '').replaceAll('/', '-');
+  const path = file.replace(/^src\/features\/chaos\/(?=faults\/)/, '');
+  return path.replace(/^src\/|\.ts$/g, '').replaceAll('/', '-');
 }
 
 /** Rewrites the module `file` for its place in `lib/`. Throws on any other use of `import.meta`. */

@@ -18,10 +18,3 @@ const TONES: readonly (readonly [RegExp, Tone])[] = [
 export function toneOf(status: string): Tone {
   return TONES.find(([pattern]) => pattern.test(status))?.[1] ?? 'neutral';
 }
-
-/** The tones of the verdicts of chaos objects, and of the steps of a GameDay that have ended. */
-export const VERDICT_TONES: Readonly<Record<string, Tone>> = {
-  Passed: 'ok',
-  Failed: 'error',
-  Inconclusive: 'warning',
-};

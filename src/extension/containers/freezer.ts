@@ -1,6 +1,6 @@
 /**
- * The changes that make a pod fail and let it come back without Skein or the runtime: its containers
- * are frozen, and its network namespace refuses connections as if nothing listened.
+ * Freezes a container as a change of a lease, so that the container thaws even if Skein or the
+ * runtime has died. PodChaos and backups use it.
  */
 
 import { readFile } from 'node:fs/promises';
@@ -28,20 +28,6 @@ export async function hasStopped(container: ContainerProcess): Promise<boolean> 
   const { file, frozen } = await freezerOf(container);
   const state = frozen === 'FROZEN' ? file : join(dirname(file), 'cgroup.events');
   return /^(FROZEN|frozen 1)$/m.test(await readFile(state, 'utf8'));
-}
-
-/**
- * Returns a change that rejects incoming traffic in the network namespace of `pid`. Without it, the
- * kernel would still accept connections for the frozen processes.
- */
-export function refusing(name: string, leaseId: string, pid: number): Change {
-  const table = `inet skein_failure_${leaseId}`;
-  const nft = (script: string): Command => ['nsenter', `--net=/proc/${pid}/ns/net`, 'nft', script];
-  const drop = `add table ${table}; delete table ${table}`;
-  const rules = 'meta l4proto tcp reject with tcp reset; meta l4proto { udp, sctp } reject';
-  const chain = `chain input { type filter hook input priority -10; iif lo accept; ${rules}; }`;
-  const apply = nft(`${drop}; table ${table} { ${chain}; }`);
-  return { name, apply, undo: nft(drop), process: pid };
 }
 
 async function freezerOf(container: ContainerProcess) {

@@ -2,28 +2,18 @@
 
 import { constants } from 'node:fs';
 import { writeFile } from 'node:fs/promises';
+import { systemctl } from '../../faults/units.ts';
 import {
   isLabHost,
   POWER_SWITCH,
   requireServiceOnMachine,
   requireWholeMachine,
 } from '../../faults/whole-machine.ts';
-import type { Action } from '../../features/chaos/faults/node/action.ts';
-import { systemctl } from '../../features/chaos/faults/node/daemon.ts';
 import { runCommand } from '../../lib/linux/command.ts';
 
 export type PowerRequest = { readonly how: 'reboot' | 'power-cut' };
 
-type PowerPlan = PowerRequest & { readonly isLabHost: boolean };
-
-export const power: Action<PowerRequest, PowerPlan> = {
-  prepare: (request, { node }) => planRestart(request, node.pid),
-  async strike(plan) {
-    await restartHost(plan);
-    // No counters are needed: the node's new boot id proves the restart afterwards.
-    return async () => ({});
-  },
-};
+export type PowerPlan = PowerRequest & { readonly isLabHost: boolean };
 
 /** Rejects with prerequisite-missing unless the node `pid` may restart its host. */
 export async function planRestart(request: PowerRequest, pid: number): Promise<PowerPlan> {

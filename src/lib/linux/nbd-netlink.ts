@@ -3,9 +3,10 @@
  * interface, it claims a device atomically, and needs no process to stay behind.
  */
 
-import { constants } from 'node:os';
+import { constants, NETLINK_GENERIC } from 'node:os';
 import {
   attribute,
+  NETLINK_GENERIC,
   NetlinkRefusal,
   NetlinkSocket,
   NLM_F_ACK,
@@ -28,8 +29,6 @@ export type NbdSettings = {
   /** A request that takes longer fails, and so do all later ones. With 0 requests wait forever. */
   readonly timeoutSeconds?: number;
 };
-
-export const NETLINK_GENERIC = 16;
 
 const CONTROLLER = { id: 16, getFamily: 3, familyId: 1, familyName: 2 };
 const COMMAND = { connect: 1, disconnect: 2, reconfigure: 3 };

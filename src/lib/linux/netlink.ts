@@ -12,6 +12,7 @@ export type NetlinkMessage = { readonly type: number; readonly payload: Buffer }
 export type NetlinkAttribute = { readonly type: number; readonly value: Buffer };
 
 export const NETLINK_NETFILTER = 12;
+export const NETLINK_GENERIC = 16;
 const NLM_F_REQUEST = 0x1;
 export const NLM_F_ACK = 0x4;
 export const NLM_F_DUMP = 0x300;

@@ -2,8 +2,6 @@
  * Definitions about HelmCharts and their releases that the pruner, backups and Bundles share. Pure.
  */
 
-import type { KubeObject } from '../types.ts';
-
 /** The fields of a HelmChart that name its release. */
 export type ChartOutline = {
   readonly metadata: { readonly name: string; readonly namespace: string };
@@ -33,18 +31,6 @@ export const RETRY_ANNOTATION = 'skein.io/retry';
 
 /** The namespace of the charts' ServiceAccounts. The names of their bindings start with it too. */
 export const ACCOUNTS_NAMESPACE = 'skein-charts';
-
-/**
- * True for the objects that manage a release: a HelmChart, its HelmChartConfig, its RoleBinding,
- * and helm's release records. `resource` is `<plural>.<group>`. They must not be restored into a
- * copy of their namespace: there they would still name the original's objects, and helm would
- * delete those.
- */
-export function managesRelease(resource: string, { metadata: { name } }: KubeObject): boolean {
-  if (['secrets', 'configmaps'].includes(resource)) return name.startsWith('sh.helm.release.v1.');
-  if (resource.startsWith('rolebindings.')) return name.startsWith(`${ACCOUNTS_NAMESPACE}:`);
-  return /^helmchart(config)?s\.helm\.cattle\.io$/.test(resource);
-}
 
 /** The namespace of the chart's release. */
 export function targetNamespaceOf({ metadata, spec }: ChartOutline): string {

@@ -9,11 +9,11 @@ import { Age } from '../../../console/ui/age.tsx';
 import { Badge } from '../../../console/ui/badge.tsx';
 import { ObjectLink } from '../../../console/ui/object-link.tsx';
 import { Loaded } from '../../../console/ui/states.tsx';
-import { VERDICT_TONES } from '../../../console/ui/tone.ts';
 import type { GameDay, GameDayStatus, StepStatus } from '../kinds/game-day.ts';
 import { formatOffset, plotOf } from '../plots/game-day.ts';
 import type { Shape } from '../plots/shape.ts';
 import { LastLines } from './last-lines.tsx';
+import { VERDICT_TONES } from './rows.ts';
 
 type Run = GameDay & KubeObject;
 

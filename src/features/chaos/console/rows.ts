@@ -1,7 +1,7 @@
 /** Experiments, and the objects that start them, as rows of the chaos page. Pure. */
 
 import type { KindRef, KubeObject } from '../../../console/api/types.ts';
-import { type Tone, VERDICT_TONES } from '../../../console/ui/tone.ts';
+import type { Tone } from '../../../console/ui/tone.ts';
 import type { GameDay } from '../kinds/game-day.ts';
 import type { Schedule } from '../kinds/schedule.ts';
 import type { Experiment, RunVerdict } from '../kinds/status.ts';
@@ -156,3 +156,10 @@ function active(state: string, message: string | undefined): Omit<Row, 'object'>
 function over(state: string, message: string | undefined): Omit<Row, 'object'> {
   return { state, message, tone: 'neutral', isActive: false };
 }
+
+/** The tones of the verdicts of chaos objects, and of the steps of a GameDay that have ended. */
+export const VERDICT_TONES: Readonly<Record<string, Tone>> = {
+  Passed: 'ok',
+  Failed: 'error',
+  Inconclusive: 'warning',
+};

@@ -4,10 +4,10 @@
  */
 
 import { setTimeout as pause } from 'node:timers/promises';
-import { volumeDirectory } from '../../../../../agents/node/common/volume-directory.ts';
 import { messageOf, SkeinError } from '../../../../lib/errors.ts';
 import type { ClaimUser, VolumeSource } from '../../protocol/backup-orders.ts';
 import { type Survey, surveyFiles } from '../common/survey-files.ts';
+import { volumeDirectory } from '../common/volume-directory.ts';
 import { archiveFiles, flushFiles, mayBeDirty } from './file-commands.ts';
 import { copyAtOneInstant } from './instant-copy.ts';
 import type { BackupPorts } from './ports.ts';

@@ -7,7 +7,7 @@ import type { Client, KindMap, KindName } from '../../../../client/types.ts';
 import { SkeinError } from '../../../../lib/errors.ts';
 import { storageClassOf } from '../../../../resources/core/volumes/storage.ts';
 import {
-  managesRelease,
+  ACCOUNTS_NAMESPACE,
   UNMANAGED_ANNOTATION,
 } from '../../../../resources/foreign/helm-releases.ts';
 import { CLAIMS, rankOf, type Saved, whyLeft } from '../../../../resources/portable.ts';
@@ -239,3 +239,15 @@ function kindOf({ resource }: Saved): KindName {
 }
 
 const refused = (text: string): SkeinError => new SkeinError('config-invalid', text);
+
+/**
+ * True for the objects that manage a release: a HelmChart, its HelmChartConfig, its RoleBinding,
+ * and helm's release records. `resource` is `<plural>.<group>`. They must not be restored into a
+ * copy of their namespace: there they would still name the original's objects, and helm would
+ * delete those.
+ */
+function managesRelease(resource: string, { metadata: { name } }: KubeObject): boolean {
+  if (['secrets', 'configmaps'].includes(resource)) return name.startsWith('sh.helm.release.v1.');
+  if (resource.startsWith('rolebindings.')) return name.startsWith(`${ACCOUNTS_NAMESPACE}:`);
+  return /^helmchart(config)?s\.helm\.cattle\.io$/.test(resource);
+}

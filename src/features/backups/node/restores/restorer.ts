@@ -1,10 +1,10 @@
 /** What a node does for each kind of task. */
 
-import { volumeDirectory } from '../../../../../agents/node/common/volume-directory.ts';
 import { SkeinError } from '../../../../lib/errors.ts';
 import { unreachable } from '../../../../lib/invariant.ts';
 import type { Fill, RestoreOrder, TaskResult } from '../../protocol/restore-orders.ts';
 import { fillVolume } from '../common/fill-volume.ts';
+import { volumeDirectory } from '../common/volume-directory.ts';
 import { Jobs, type JobsComponents } from './jobs.ts';
 import type { Reader } from './reader.ts';
 

@@ -21,7 +21,7 @@ const ACTIONS = {
   fill: async () => (await import('./disk.ts')).fill,
   clock: async () => (await import('./clock.ts')).clock,
   shim: async () => (await import('./shim.ts')).shim,
-  power: async () => (await import('../../../../extension/disruption/restart-host.ts')).power,
+  power: async () => (await import('./power.ts')).power,
 } as const;
 
 type ActionName = keyof typeof ACTIONS;

@@ -1,10 +1,10 @@
 /** Shifts the wall clock of a whole machine. */
 
 import { bootMs } from '../../../../faults/lease-files.ts';
+import { systemctl } from '../../../../faults/units.ts';
 import { requireServiceOnMachine, requireWholeMachine } from '../../../../faults/whole-machine.ts';
 import { runCommand } from '../../../../lib/linux/command.ts';
 import type { Action } from './action.ts';
-import { systemctl } from './daemon.ts';
 
 type Shift = {
   readonly offsetMs: number;

@@ -7,9 +7,9 @@ import { open, readlink, rm, stat, writeFile } from 'node:fs/promises';
 import { setTimeout as delay } from 'node:timers/promises';
 import { entriesOf, readText } from '../../../../faults/lease-files.ts';
 import { identify, isAlive, type ProcessId } from '../../../../faults/signals.ts';
-import type { FaultLease } from '../../../../faults/types.ts';
+import { resetFileOf } from '../../../../faults/types.ts';
+import { propertyOf, systemctl, unitOf } from '../../../../faults/units.ts';
 import { SkeinError } from '../../../../lib/errors.ts';
-import { runCommand } from '../../../../lib/linux/command.ts';
 import { hasSocket } from '../../../../lib/linux/socket-owner.ts';
 import type { LocalNode, Preparation } from './action.ts';
 
@@ -47,21 +47,6 @@ export type Daemon = {
 const SUPERVISOR_WAIT_MS = 3000;
 /** dockerd refuses to start while these files name an existing process, even a zombie. */
 const DOCKER_PID_FILES = ['/run/docker.pid', '/run/docker/containerd/containerd.pid'];
-
-export const systemctl = (...args: string[]): Promise<string> => runCommand('systemctl', args);
-
-/** Returns the service whose main process this is. */
-export async function unitOf(pid: number): Promise<string | undefined> {
-  const unit = /\/([^/\n]+\.service)$/m.exec(readText(`/proc/${pid}/cgroup`))?.[1];
-  if (unit === undefined || !existsSync('/run/systemd/system')) return undefined;
-  return Number(await propertyOf(unit, 'MainPID')) === pid ? unit : undefined;
-}
-
-/**
- * The file that tells the lease's undo commands that the node is being removed. They must not
- * restart Skein then, because it would create a new cluster.
- */
-export const resetFileOf = ({ directory }: FaultLease): string => `${directory}/node-reset`;
 
 /** As `describeDaemon`, for the node's own process. */
 export async function describeSkein({ node, lease }: Preparation): Promise<Daemon> {
@@ -145,10 +130,6 @@ export async function reviveDaemon(daemon: Daemon): Promise<void> {
   if ((await ownProcesses(isSuccessor)).length > 0) return;
   if (launch.program.endsWith('/dockerd')) await removeStalePidFiles();
   await startAs(launch);
-}
-
-async function propertyOf(unit: string, name: string): Promise<string> {
-  return (await systemctl('show', '--value', `--property=${name}`, unit)).trim();
 }
 
 const listOf = (pid: number, file: 'cmdline' | 'environ'): string[] =>

@@ -10,6 +10,7 @@ import {
   signalProcess,
   waitGone,
 } from '../../../../faults/signals.ts';
+import { systemctl } from '../../../../faults/units.ts';
 import { SkeinError } from '../../../../lib/errors.ts';
 import type { Action, Preparation } from './action.ts';
 import {
@@ -19,7 +20,6 @@ import {
   findRuntime,
   requireNoDependents,
   reviveDaemon,
-  systemctl,
 } from './daemon.ts';
 
 /** `docker` is the node's runtime, whichever it is: earlier releases know no other word for it. */

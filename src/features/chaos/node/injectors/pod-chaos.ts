@@ -3,14 +3,10 @@
 import { hash } from 'node:crypto';
 import { join } from 'node:path';
 import { sandboxPidOf } from '../../../../../agents/node/common/running-pods.ts';
-import {
-  freezing,
-  hasStopped,
-  isFrozen,
-  refusing,
-} from '../../../../extension/containers/freezer.ts';
+import { freezing, hasStopped, isFrozen } from '../../../../extension/containers/freezer.ts';
 import { readText, replaceText } from '../../../../faults/lease-files.ts';
 import { identify, isAlive, type ProcessId, waitGone } from '../../../../faults/signals.ts';
+import type { Change, Command } from '../../../../faults/types.ts';
 import { SkeinError } from '../../../../lib/errors.ts';
 import { heldDown, setHeldDown } from '../../faults/pods/held-down.ts';
 import { addToTally, tallyOf } from '../../faults/pods/tally.ts';
@@ -120,3 +116,17 @@ const podFailure: Injector = {
 /** A terminating pod is not frozen, because it could not handle the SIGTERM of its deletion. */
 const isToFail = (pod: RunningPod | undefined): boolean =>
   pod !== undefined && !pod.isTerminating && pod.containers.length > 0;
+
+/**
+ * Returns a change that rejects incoming traffic in the network namespace of `pid`. Without it, the
+ * kernel would still accept connections for the frozen processes.
+ */
+function refusing(name: string, leaseId: string, pid: number): Change {
+  const table = `inet skein_failure_${leaseId}`;
+  const nft = (script: string): Command => ['nsenter', `--net=/proc/${pid}/ns/net`, 'nft', script];
+  const drop = `add table ${table}; delete table ${table}`;
+  const rules = 'meta l4proto tcp reject with tcp reset; meta l4proto { udp, sctp } reject';
+  const chain = `chain input { type filter hook input priority -10; iif lo accept; ${rules}; }`;
+  const apply = nft(`${drop}; table ${table} { ${chain}; }`);
+  return { name, apply, undo: nft(drop), process: pid };
+}
