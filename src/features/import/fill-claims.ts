@@ -1,8 +1,8 @@
 /** Copies the data of a claim through `volumes/`, and finally unlocks the claim for pods. */
 
+import { CLAIMS } from '../../extension/portable.ts';
 import { SkeinError } from '../../lib/errors.ts';
 import type { PersistentVolume, PersistentVolumeClaim } from '../../resources/generated/kinds.ts';
-import { CLAIMS } from '../../resources/portable.ts';
 import { IMPORT_DATA } from '../../resources/storage/imported-claims.ts';
 import type { KubeObject } from '../../resources/types.ts';
 import type { ClaimPair, CopyTask } from './claim-copies.ts';

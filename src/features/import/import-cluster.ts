@@ -1,8 +1,8 @@
 /** One run of `skein import`: the plan, or the next part of the move. The README has the states. */
 
+import { CLAIMS } from '../../extension/portable.ts';
 import { SkeinError } from '../../lib/errors.ts';
 import { shellQuote } from '../../lib/shell-quote.ts';
-import { CLAIMS } from '../../resources/portable.ts';
 import { dryRun } from './apply/dry-run.ts';
 import { type WriteTask, type Written, writeObjects } from './apply/write-objects.ts';
 import type { CopyTask } from './claim-copies.ts';

@@ -3,6 +3,7 @@
 import { gzipSync } from 'node:zlib';
 import t from 'tap';
 import { generatedNameOf } from '../../../agents/common/manifests/hook-name.ts';
+import type { Saved } from '../../../src/extension/portable.ts';
 import { inventoryOf } from '../../../src/features/import/clusters/inventory.ts';
 import { describeReport } from '../../../src/features/import/describe-report.ts';
 import { creationOf, needsStatus, updateOf } from '../../../src/features/import/plan/copy.ts';
@@ -10,7 +11,6 @@ import { type Plan, planImport, type Step } from '../../../src/features/import/p
 import { patched } from '../../../src/features/import/plan/switches.ts';
 import { validateJobStatus } from '../../../src/resources/batch/job-status-validation.ts';
 import type { Job } from '../../../src/resources/generated/kinds.ts';
-import type { Saved } from '../../../src/resources/portable.ts';
 import type { KubeObject } from '../../../src/resources/types.ts';
 
 const RESOURCES: Readonly<Record<string, string>> = {

@@ -1,8 +1,8 @@
 /** Builds the new claim that replaces a claim from a backup. Pure. */
 
+import { withoutVolume } from '../../../extension/portable.ts';
 import { storageClassOf } from '../../../resources/core/volumes/storage.ts';
 import type { PersistentVolumeClaim } from '../../../resources/generated/kinds.ts';
-import { withoutVolume } from '../../../resources/portable.ts';
 import { AWAITING_NODES, RESTORING } from '../../../resources/storage/restored-claims.ts';
 import type { Restore } from './restore.ts';
 

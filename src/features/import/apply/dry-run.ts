@@ -9,11 +9,11 @@ import {
 import { CLASS_NAME } from '../../../../agents/common/routing/ingress-services.ts';
 import type { ApiRequest } from '../../../cli/api/client.ts';
 import { ApiError, isAlreadyExists, isTransient } from '../../../client/errors.ts';
+import type { Saved } from '../../../extension/portable.ts';
 import { sameJson } from '../../../resources/common/equality.ts';
 import type { Ingress } from '../../../resources/generated/kinds.ts';
 import { CLASS_ANNOTATION } from '../../../resources/networking/ingress.ts';
 import { classNameOf } from '../../../resources/networking/ingress-class.ts';
-import type { Saved } from '../../../resources/portable.ts';
 import type { KubeObject } from '../../../resources/types.ts';
 import type { Cluster } from '../clusters/cluster.ts';
 import type { Inventory } from '../clusters/inventory.ts';

@@ -1,6 +1,6 @@
 /** The objects that were read from one cluster, indexed for look-ups. Pure. */
 
-import type { Saved } from '../../../resources/portable.ts';
+import type { Saved } from '../../../extension/portable.ts';
 import type { KubeObject } from '../../../resources/types.ts';
 import { keyOf } from './resources.ts';
 

@@ -2,10 +2,10 @@
 
 import { skeinVersionOf } from '../../../api/discovery/version.ts';
 import { ApiError, isForbidden } from '../../../client/errors.ts';
+import type { Saved } from '../../../extension/portable.ts';
 import { appendTo } from '../../../lib/append-to.ts';
 import { SkeinError } from '../../../lib/errors.ts';
 import type { CustomResourceDefinition } from '../../../resources/generated/kinds.ts';
-import type { Saved } from '../../../resources/portable.ts';
 import type { KubeObject } from '../../../resources/types.ts';
 import type { Cluster } from './cluster.ts';
 import { type Inventory, inventoryOf, type Unread } from './inventory.ts';

@@ -1,7 +1,7 @@
 /** The names and paths of resources and objects. Pure. */
 
 import type { ObjectRef } from '../../../contracts/diagnostics.ts';
-import type { Saved } from '../../../resources/portable.ts';
+import type { Saved } from '../../../extension/portable.ts';
 
 export const DEFINITIONS = 'customresourcedefinitions.apiextensions.k8s.io';
 export const VOLUMES = 'persistentvolumes';

@@ -9,16 +9,16 @@ import {
   GIT_ANNOTATION,
   MANIFEST_ANNOTATION,
 } from '../../../contracts/manifests.ts';
-import { storageClassOf } from '../../../resources/core/volumes/storage.ts';
-import type { KindMap } from '../../../resources/generated/kinds.ts';
-import { FORMER_VALUES } from '../../../resources/imported-fields.ts';
 import {
   CLAIMS,
   type Saved,
   untie,
   withoutClusterIps,
   withoutVolume,
-} from '../../../resources/portable.ts';
+} from '../../../extension/portable.ts';
+import { storageClassOf } from '../../../resources/core/volumes/storage.ts';
+import type { KindMap } from '../../../resources/generated/kinds.ts';
+import { FORMER_VALUES } from '../../../resources/imported-fields.ts';
 import { IMPORT_DATA } from '../../../resources/storage/imported-claims.ts';
 import { RESTORED_BY } from '../../../resources/storage/restored-claims.ts';
 import type { KubeObject } from '../../../resources/types.ts';

@@ -3,11 +3,11 @@
  * repeated. Pure.
  */
 
+import { CLAIMS, isFinished, type Saved } from '../../../extension/portable.ts';
 import { isRecord } from '../../../lib/is-record.ts';
 import { setMember } from '../../../lib/merge-json.ts';
 import { sameJson, sameMeaning } from '../../../resources/common/equality.ts';
 import { FORMER_VALUES, type FormerValue } from '../../../resources/imported-fields.ts';
-import { CLAIMS, isFinished, type Saved } from '../../../resources/portable.ts';
 import { IMPORT_DATA } from '../../../resources/storage/imported-claims.ts';
 import type { KubeObject, OwnerReference } from '../../../resources/types.ts';
 import { JOBS } from '../clusters/resources.ts';

@@ -1,7 +1,7 @@
 /** Which claims await their data, which workloads wait for that, and what must stop first. Pure. */
 
+import { CLAIMS, type Saved } from '../../../extension/portable.ts';
 import type { PersistentVolumeClaim } from '../../../resources/generated/kinds.ts';
-import { CLAIMS, type Saved } from '../../../resources/portable.ts';
 import { IMPORT_DATA } from '../../../resources/storage/imported-claims.ts';
 import type { Inventory } from '../clusters/inventory.ts';
 import type { Both } from '../clusters/read-clusters.ts';

@@ -6,8 +6,8 @@
 
 import { gunzipSync } from 'node:zlib';
 import { parse } from 'yaml';
+import type { Saved } from '../../../extension/portable.ts';
 import type { Secret } from '../../../resources/generated/kinds.ts';
-import type { Saved } from '../../../resources/portable.ts';
 import type { Inventory } from '../clusters/inventory.ts';
 import { JOBS } from '../clusters/resources.ts';
 import { objectSetOwner } from './parts.ts';

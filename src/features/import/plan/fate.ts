@@ -2,10 +2,10 @@
 
 import { controllerOf } from '../../../../agents/common/owners.ts';
 import { GATEWAY_CONTROLLER } from '../../../../agents/common/routing/ingress-services.ts';
+import { CLAIMS, isFinished, type Saved, whyLeft } from '../../../extension/portable.ts';
 import { adviceForGroup } from '../../../resources/foreign/object-settings.ts';
 import type { KindMap } from '../../../resources/generated/kinds.ts';
 import { INGRESS_CONTROLLER } from '../../../resources/networking/ingress-class.ts';
-import { CLAIMS, isFinished, type Saved, whyLeft } from '../../../resources/portable.ts';
 import { isImportHelper } from '../../../resources/storage/imported-claims.ts';
 import type { KubeObject } from '../../../resources/types.ts';
 import { STOPPED } from '../claim-copies.ts';

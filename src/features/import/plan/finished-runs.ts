@@ -7,9 +7,9 @@
  * loses its stop. No controller acts on a run that has a final status.
  */
 
+import { isFinished, type Saved } from '../../../extension/portable.ts';
 import { findCondition, isConditionTrue } from '../../../resources/common/conditions.ts';
 import type { Job, Pod } from '../../../resources/generated/kinds.ts';
-import { isFinished, type Saved } from '../../../resources/portable.ts';
 import { JOBS } from '../clusters/resources.ts';
 import { switchOf } from './switches.ts';
 

@@ -5,9 +5,9 @@
 
 import { generatedNameOf } from '../../../../agents/common/manifests/hook-name.ts';
 import { placementOf } from '../../../../agents/common/manifests/hooks.ts';
+import { isFinished, type Saved } from '../../../extension/portable.ts';
 import { JOB_NAME_LABELS } from '../../../resources/batch/job-indexes.ts';
 import type { Job } from '../../../resources/generated/kinds.ts';
-import { isFinished, type Saved } from '../../../resources/portable.ts';
 import { type Inventory, inventoryOf } from '../clusters/inventory.ts';
 import { JOBS, keyOf } from '../clusters/resources.ts';
 import { patched } from './switches.ts';

@@ -3,8 +3,8 @@
  * webhooks and APIServices. If created too early, they would refuse the import's own writes. Pure.
  */
 
+import type { Saved } from '../../../extension/portable.ts';
 import type { KindMap } from '../../../resources/generated/kinds.ts';
-import type { Saved } from '../../../resources/portable.ts';
 
 export type Backend = {
   readonly namespace?: string | undefined;

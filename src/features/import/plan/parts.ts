@@ -1,5 +1,6 @@
 /** The parts of k3s and other clusters that stay behind, and what Skein has in their place. Pure. */
 
+import type { Saved } from '../../../extension/portable.ts';
 import {
   type ChartOutline,
   RELEASE_NAME,
@@ -7,7 +8,6 @@ import {
   targetNamespaceOf,
 } from '../../../resources/foreign/helm-releases.ts';
 import type { KindMap } from '../../../resources/generated/kinds.ts';
-import type { Saved } from '../../../resources/portable.ts';
 import { DEFINITIONS, groupOf, HELM_CHARTS } from '../clusters/resources.ts';
 import { backendsOf } from './guards.ts';
 

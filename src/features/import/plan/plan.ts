@@ -1,10 +1,10 @@
 /** Decides from the objects of both clusters what moves, in which order, and what must wait. Pure. */
 
 import type { ObjectRef } from '../../../contracts/diagnostics.ts';
+import { CLAIMS, isFinished, rankOf, type Saved, whyLeft } from '../../../extension/portable.ts';
 import { sameMeaning } from '../../../resources/common/equality.ts';
 import type { KindMap, PersistentVolumeClaim } from '../../../resources/generated/kinds.ts';
 import { formerValuesOf, treatmentOf } from '../../../resources/imported-fields.ts';
-import { CLAIMS, isFinished, rankOf, type Saved, whyLeft } from '../../../resources/portable.ts';
 import { awaitsImport } from '../../../resources/storage/imported-claims.ts';
 import type { KubeObject } from '../../../resources/types.ts';
 import type { Inventory, Unread } from '../clusters/inventory.ts';

@@ -4,6 +4,7 @@
  * change the class of a claim or StatefulSet. Pure.
  */
 
+import { CLAIMS } from '../../../extension/portable.ts';
 import { isRecord } from '../../../lib/is-record.ts';
 import { sameMeaning } from '../../../resources/common/equality.ts';
 import { KEEP_ANNOTATION } from '../../../resources/core/volumes/retention.ts';
@@ -18,7 +19,6 @@ import type {
   PersistentVolumeClaim,
   StorageClass,
 } from '../../../resources/generated/kinds.ts';
-import { CLAIMS } from '../../../resources/portable.ts';
 import { REPLICATED_DRIVER } from '../../../resources/storage/replicated/replicated-volume.ts';
 import type { Inventory } from '../clusters/inventory.ts';
 import type { Both } from '../clusters/read-clusters.ts';

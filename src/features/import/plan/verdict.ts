@@ -4,12 +4,12 @@
  * another part of the import drops, or that Skein's API does not store, is always reported. Pure.
  */
 
+import { CLAIMS, OF_THE_OLD_VOLUME, type Saved } from '../../../extension/portable.ts';
 import { isRecord } from '../../../lib/is-record.ts';
 import { JOB_UID_LABELS } from '../../../resources/batch/job-indexes.ts';
 import { sameMeaning } from '../../../resources/common/equality.ts';
 import { BOUND_BY_CONTROLLER, CLASS_ANNOTATION } from '../../../resources/core/volumes/storage.ts';
 import type { FormerValue } from '../../../resources/imported-fields.ts';
-import { CLAIMS, OF_THE_OLD_VOLUME, type Saved } from '../../../resources/portable.ts';
 import type { KubeObject } from '../../../resources/types.ts';
 import { JOBS, VOLUMES } from '../clusters/resources.ts';
 import { isBookkeeping, usersFinalizersOf } from './content.ts';

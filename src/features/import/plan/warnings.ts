@@ -1,8 +1,8 @@
 /** What will not work in an object that moves, although Skein's API accepts it. Pure. */
 
 import { admitsNode } from '../../../../agents/common/node-selectors.ts';
+import { CLAIMS, type Saved } from '../../../extension/portable.ts';
 import type { KindMap, Node, PodSpec } from '../../../resources/generated/kinds.ts';
-import { CLAIMS, type Saved } from '../../../resources/portable.ts';
 import type { Inventory } from '../clusters/inventory.ts';
 import type { Both } from '../clusters/read-clusters.ts';
 import { HELM_CHARTS, VOLUMES } from '../clusters/resources.ts';

@@ -5,9 +5,9 @@
 
 import { controllerOf } from '../../../../agents/common/owners.ts';
 import { templateIn } from '../../../api/admission/look-up.ts';
+import { isFinished, type Saved } from '../../../extension/portable.ts';
 import { UNINSTALL_FINALIZER } from '../../../resources/foreign/helm-releases.ts';
 import type { KindMap, PodSpec, Service } from '../../../resources/generated/kinds.ts';
-import { isFinished, type Saved } from '../../../resources/portable.ts';
 import { isImportHelper } from '../../../resources/storage/imported-claims.ts';
 import type { KubeObject } from '../../../resources/types.ts';
 import type { Inventory } from '../clusters/inventory.ts';

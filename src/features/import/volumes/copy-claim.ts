@@ -1,7 +1,7 @@
 /** Copies the data of one claim, or brings its copy up to date. README.md has the rules. */
 
+import { CLAIMS } from '../../../extension/portable.ts';
 import type { PersistentVolumeClaim as Claim, Node } from '../../../resources/generated/kinds.ts';
-import { CLAIMS } from '../../../resources/portable.ts';
 import type { ClaimCopy, ClaimPair, CopyTask } from '../claim-copies.ts';
 import { listPath } from '../clusters/resources.ts';
 import { copyFiles } from './copy-files.ts';

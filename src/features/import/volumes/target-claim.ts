@@ -1,8 +1,8 @@
 /** Reads and annotates the claim in Skein, and rejects if the import must not write to it. */
 
+import { CLAIMS } from '../../../extension/portable.ts';
 import { SkeinError } from '../../../lib/errors.ts';
 import type { PersistentVolumeClaim as Claim } from '../../../resources/generated/kinds.ts';
-import { CLAIMS } from '../../../resources/portable.ts';
 import type { ClaimPair } from '../claim-copies.ts';
 import type { Cluster } from '../clusters/cluster.ts';
 import { pathOf } from '../clusters/resources.ts';

@@ -3,8 +3,8 @@
  * helper pods can run.
  */
 
+import { isFinished, type Saved } from '../../../extension/portable.ts';
 import type { Pod, PodSpec } from '../../../resources/generated/kinds.ts';
-import { isFinished, type Saved } from '../../../resources/portable.ts';
 import type { Cluster } from '../clusters/cluster.ts';
 import { CRON_JOBS, JOBS, listPath } from '../clusters/resources.ts';
 import { claimsOfReplica, ordinalOf, podSpecOf } from '../plan/writers.ts';

@@ -12,7 +12,7 @@
 import { closeSync, constants, existsSync, openSync, writeFileSync } from 'node:fs';
 import { connect, type Socket } from 'node:net';
 import { setTimeout as delay } from 'node:timers/promises';
-import { type NbdConnection, NbdNetlink } from '../../../lib/linux/nbd-netlink.ts';
+import { type NbdConnection, NbdNetlink } from './nbd-netlink.ts';
 
 /**
  * The indexes of the volumes' devices. People and scripts take /dev/nbd0 and its neighbours for

@@ -4,6 +4,7 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import t, { type Test } from 'tap';
+import type { Saved } from '../../../../src/extension/portable.ts';
 import { readerSpecs, writerSpec } from '../../../../src/features/import/volumes/helper-specs.ts';
 import { workloadOf } from '../../../../src/features/import/volumes/workload-of.ts';
 import { SELECTED_NODE } from '../../../../src/resources/core/volumes/storage.ts';
@@ -12,7 +13,6 @@ import type {
   Pod,
   PodSpec,
 } from '../../../../src/resources/generated/kinds.ts';
-import type { Saved } from '../../../../src/resources/portable.ts';
 import { FakeNodes, node, TestCluster } from '../../../agents/cluster/support.ts';
 import { until } from '../../../support/until.ts';
 

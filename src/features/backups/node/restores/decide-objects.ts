@@ -1,7 +1,7 @@
 /** Converts an object from a backed-up namespace into the object that a Restore creates. Pure. */
 
+import { CLAIMS, type Saved, untie, withoutClusterIps } from '../../../../extension/portable.ts';
 import type { KindMap } from '../../../../resources/generated/kinds.ts';
-import { CLAIMS, type Saved, untie, withoutClusterIps } from '../../../../resources/portable.ts';
 import { RESTORED_BY } from '../../../../resources/storage/restored-claims.ts';
 import type { KubeObject } from '../../../../resources/types.ts';
 import { renewedClaim } from '../../kinds/renewed-claim.ts';

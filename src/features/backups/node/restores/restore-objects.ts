@@ -4,13 +4,13 @@ import { getIfPresent, ifFound } from '../../../../../agents/common/writes.ts';
 import { ApiError, isAlreadyExists, isTransient } from '../../../../client/errors.ts';
 import { kindNamed } from '../../../../client/kind-named.ts';
 import type { Client, KindMap, KindName } from '../../../../client/types.ts';
+import { CLAIMS, rankOf, type Saved, whyLeft } from '../../../../extension/portable.ts';
 import { SkeinError } from '../../../../lib/errors.ts';
 import { storageClassOf } from '../../../../resources/core/volumes/storage.ts';
 import {
   ACCOUNTS_NAMESPACE,
   UNMANAGED_ANNOTATION,
 } from '../../../../resources/foreign/helm-releases.ts';
-import { CLAIMS, rankOf, type Saved, whyLeft } from '../../../../resources/portable.ts';
 import { allKinds } from '../../../../resources/registry.ts';
 import {
   awaitedRestore,

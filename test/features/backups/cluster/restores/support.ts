@@ -1,6 +1,7 @@
 /** A cluster in memory with the kind Restore, and the objects of a backup. */
 
 import type { Test } from 'tap';
+import type { Saved } from '../../../../../src/extension/portable.ts';
 import {
   RESTORES,
   type Restore,
@@ -8,7 +9,6 @@ import {
 } from '../../../../../src/features/backups/kinds/restore.ts';
 import { restoreObjects } from '../../../../../src/features/backups/node/restores/restore-objects.ts';
 import type { RunIndex } from '../../../../../src/features/backups/restic/layout.ts';
-import type { Saved } from '../../../../../src/resources/portable.ts';
 import { RESTORER } from '../../../../../src/resources/storage/restored-claims.ts';
 import { TestCluster, type TestClusterOptions } from '../../../../agents/cluster/support.ts';
 import { putDefinitions } from '../../../../support/stored-definitions.ts';

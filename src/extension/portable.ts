@@ -3,8 +3,8 @@
  * Restores and `skein import` use it. Pure.
  */
 
-import { JOB_UID_LABELS } from './batch/job-indexes.ts';
-import { isConditionTrue } from './common/conditions.ts';
+import { JOB_UID_LABELS } from '../resources/batch/job-indexes.ts';
+import { isConditionTrue } from '../resources/common/conditions.ts';
 import {
   BIND_COMPLETED,
   BOUND_BY_CONTROLLER,
@@ -13,10 +13,10 @@ import {
   SELECTED_NODE,
   STORAGE_PROVISIONER,
   STORAGE_PROVISIONER_BETA,
-} from './core/volumes/storage.ts';
-import type { KindMap, PersistentVolumeClaim } from './generated/kinds.ts';
-import { AWAITING_NODES } from './storage/restored-claims.ts';
-import type { KubeObject } from './types.ts';
+} from '../resources/core/volumes/storage.ts';
+import type { KindMap, PersistentVolumeClaim } from '../resources/generated/kinds.ts';
+import { AWAITING_NODES } from '../resources/storage/restored-claims.ts';
+import type { KubeObject } from '../resources/types.ts';
 
 /** An object with its resource: `<plural>.<group>`, or `<plural>` in the core group. */
 export type Saved = { readonly resource: string; readonly object: KubeObject };

@@ -3,7 +3,7 @@
  * interface, it claims a device atomically, and needs no process to stay behind.
  */
 
-import { constants, NETLINK_GENERIC } from 'node:os';
+import { constants } from 'node:os';
 import {
   attribute,
   NETLINK_GENERIC,
@@ -12,7 +12,7 @@ import {
   NLM_F_ACK,
   netlinkMessage,
   readAttributes,
-} from './netlink.ts';
+} from '../../../lib/linux/netlink.ts';
 
 export type NbdConnection = {
   /** A stream socket on which the handshake is done. The kernel takes its own reference. */
