@@ -127,6 +127,7 @@ export const MAY_IMPORT: Readonly<Record<string, readonly string[]>> = {
   'src/extension': [
     'src/lib',
     'src/contracts',
+    'src/faults',
     'src/mesh',
     'src/actors',
     'src/consensus',

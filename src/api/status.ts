@@ -307,3 +307,13 @@ export function toApiError(error: unknown): ApiError {
 function noQuorum(error: SkeinError): string {
   return `no quorum of the cluster is reachable, nothing was changed: ${error.message}`;
 }
+
+/** 405 for a method that the resource does not have. */
+export function wrongMethod(): ApiError {
+  return failure(
+    405,
+    'MethodNotAllowed',
+    'the server does not allow this method on the requested resource',
+    {},
+  );
+}

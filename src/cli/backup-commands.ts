@@ -6,8 +6,7 @@ import { SkeinError } from '../lib/errors.ts';
 import type { BackupSummary } from '../recovery/backup-file.ts';
 import { localCommand, outputOption } from './arguments.ts';
 import { deferSignals } from './defer-signals.ts';
-import { humanBytes } from './describe-recovery.ts';
-import { pasteable, say, sayAside } from './output.ts';
+import { humanBytes, pasteable, say, sayAside } from './output.ts';
 import { readSecret } from './read-secret.ts';
 import { addRestoreCommand } from './restore-command.ts';
 

@@ -143,3 +143,9 @@ function urlOf(site: string | undefined, path: string, query: Query): string {
   // With --site it leaves them out of other kubectl commands, since those flags select the hub.
   return sitePath(checkSiteName(site, 'at the hub, kubectl get sites lists them')) + url;
 }
+
+/**
+ * The deadline of a question that waits for probes. For the overview, the node's own deadline is
+ * slightly shorter.
+ */
+export const PROBING_DEADLINE_MS = 65_000;

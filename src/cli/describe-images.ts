@@ -1,22 +1,7 @@
 /** Formats the table of `skein image list`. Pure. */
 
+import type { ImagesReport } from './list-images.ts';
 import { formatTable } from './output.ts';
-
-export type ImagesReport = {
-  readonly nodes: readonly (
-    | {
-        readonly node: string;
-        readonly images: readonly {
-          readonly id: string;
-          readonly tags: readonly string[];
-          readonly digests: readonly string[];
-          readonly sizeBytes: number;
-          readonly pinned?: boolean;
-        }[];
-      }
-    | { readonly node: string; readonly error: string }
-  )[];
-};
 
 type Row = { readonly name: string; readonly id: string; sizeBytes: number; nodes: string[] };
 

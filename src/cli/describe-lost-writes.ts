@@ -11,8 +11,7 @@ import {
   REGISTRATION_PREFIX,
   REPLICATED_DRIVER,
 } from '../resources/storage/replicated/replicated-volume.ts';
-import { escapeControls } from './describe-why.ts';
-import { formatTable } from './output.ts';
+import { escapeControls, formatTable } from './output.ts';
 
 const IN_CLUSTER = {
   absent: 'absent',

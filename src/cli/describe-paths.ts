@@ -2,8 +2,7 @@
 
 import { describeReasons, describeRoundTrip, describeWay } from '../contracts/path-words.ts';
 import type { PathsReport } from '../contracts/paths.ts';
-import { escapeControls } from './describe-why.ts';
-import { formatTable } from './output.ts';
+import { escapeControls, formatTable } from './output.ts';
 
 const HEADER = ['FROM', 'TO', 'MESH', 'RTT', 'PODS', 'RTT', 'REASON'];
 

@@ -2,6 +2,7 @@
 
 import type { RecoveryPlan } from '../recovery/recover.ts';
 import type { DataDirReport } from '../recovery/verify.ts';
+import { humanBytes, plural } from './output.ts';
 
 /**
  * Printed whenever a witness is a voter, even if it seems to be down. `skein recover` checks which
@@ -14,16 +15,6 @@ const CUT_OFF_CAUTION =
   'Switch off voters that may only be cut off: their pods, fenced ones too, would run twice.';
 
 const line = (label: string, text: string): string => `${label.padEnd(10)}${text}`;
-const plural = (count: number, one: string, many = `${one}s`): string =>
-  `${count} ${count === 1 ? one : many}`;
-
-/** Formats a size in bytes with a unit. */
-export function humanBytes(bytes: number): string {
-  if (bytes < 1024) return plural(bytes, 'byte');
-  if (bytes < 1024 ** 2) return `${(bytes / 1024).toFixed(1)} KiB`;
-  if (bytes < 1024 ** 3) return `${(bytes / 1024 ** 2).toFixed(1)} MiB`;
-  return `${(bytes / 1024 ** 3).toFixed(1)} GiB`;
-}
 
 /** `skein verify <data-dir>`. */
 export function describeDataDir(report: DataDirReport): string {

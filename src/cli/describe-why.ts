@@ -5,16 +5,12 @@
 
 import type {
   Explanation,
-  ObjectRef,
   Overview,
   Problem,
   Remedy,
   Unobserved,
 } from '../contracts/diagnostics.ts';
-import { pasteable, pasteableKubectl } from './output.ts';
-
-/** Control characters, line separators, and the marks that reorder text. */
-const UNPRINTABLE = /[\p{Cc}\p{Bidi_Control}\u2028\u2029]/gu;
+import { describeObject, escapeAllButTabs, pasteable, pasteableKubectl } from './output.ts';
 
 /** The cause, then the evidence, then the remedies. */
 export function describeExplanation({ severity, cause, evidence, remedies }: Explanation): string {
@@ -63,19 +59,6 @@ export function countUnobserved(count: number): string {
   return `${count} ${count === 1 ? 'object' : 'objects'} could not be observed`;
 }
 
-/**
- * Returns JSON that is safe to print to a terminal. `JSON.stringify` alone does not escape the C1
- * control characters.
- */
-export function toJson(answer: object): string {
-  return escapeControls(JSON.stringify(answer));
-}
-
-/** `Service shop/web`, `Node a`. */
-export function describeObject({ kind, namespace, name }: ObjectRef): string {
-  return `${kind} ${namespace ? `${namespace}/` : ''}${name}`;
-}
-
 function problemLines({ severity, cause, affected, affectedCount, remedies }: Problem): string[] {
   const [first] = affected;
   const others = affectedCount > 1 ? ` and ${affectedCount - 1} more` : '';
@@ -103,17 +86,4 @@ function section(heading: string, lines: readonly string[]): string[] {
 
 function print(lines: readonly string[]): string {
   return lines.map(escapeAllButTabs).join('\n');
-}
-
-/** Escapes control characters, so that untrusted text is safe to print to a terminal. */
-export function escapeControls(text: string): string {
-  return text.replace(
-    UNPRINTABLE,
-    (one) => `\\u${one.charCodeAt(0).toString(16).padStart(4, '0')}`,
-  );
-}
-
-/** As `escapeControls`, but keeps tabs: a container's output uses them to indent stack traces. */
-export function escapeAllButTabs(line: string): string {
-  return line.split('\t').map(escapeControls).join('\t');
 }

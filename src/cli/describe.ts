@@ -3,8 +3,7 @@
 import type { ActorInfo } from '../actors/types.ts';
 import { remedyLines, twoMachinesAdvice } from '../control/two-machines.ts';
 import type { NodeStatusReport, RotationStatus, SecretsStatus } from '../control/types.ts';
-import { escapeControls } from './describe-why.ts';
-import { formatTable } from './output.ts';
+import { escapeControls, formatTable } from './output.ts';
 import { type CheckedStatus, describeVerdict, isWarning, notesOn } from './status-verdict.ts';
 
 /** `skein status`. */

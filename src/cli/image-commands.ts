@@ -15,12 +15,11 @@ import type {
   TakeOrder,
 } from '../node/agents/cluster-images.ts';
 import { localCommand, outputOption } from './arguments.ts';
-import { describeImages, type ImagesReport, onlyPinned } from './describe-images.ts';
-import { clusterCommand, localNode, type NodeAccess, nodeOf } from './node-access.ts';
+import { describeImages, onlyPinned } from './describe-images.ts';
+import { listImages } from './list-images.ts';
+import { clusterCommand, localNode, nodeOf } from './node-access.ts';
 import { say, sayAside } from './output.ts';
 
-/** Includes the time for nodes that do not answer. */
-const LIST_DEADLINE_MS = 20_000;
 const REMOVE_DEADLINE_MS = 130_000;
 /** Enough for a large image over a slow link. */
 const SPREAD_DEADLINE_MS = 3_600_000;
@@ -79,10 +78,6 @@ export function addImageCommands(program: Command): void {
     )
     .action(async (names: string[], { dataDir }: Loading) => remove(names, dataDir));
 }
-
-/** The images of all nodes. */
-export const listImages = (node: NodeAccess): Promise<ImagesReport> =>
-  node.ask({ method: 'GET', path: '/images', deadlineMs: LIST_DEADLINE_MS });
 
 async function load(path: string, { dataDir, allNodes = false }: Loading): Promise<void> {
   if (path !== '-') {

@@ -4,6 +4,7 @@
  */
 
 import { fchmodSync, fstatSync } from 'node:fs';
+import type { ObjectRef } from '../contracts/diagnostics.ts';
 import { messageOf } from '../lib/errors.ts';
 
 /** How the commands of each program are rewritten in a message. */
@@ -97,4 +98,44 @@ export function programName(): string {
 /** True after `sudo skein ...`, but not in a shell that sudo has started. */
 export function isUnderSudo(): boolean {
   return /^\S*\bskein /.test(process.env['SUDO_COMMAND'] ?? '');
+}
+
+/** Control characters, line separators, and the marks that reorder text. */
+const UNPRINTABLE = /[\p{Cc}\p{Bidi_Control}\u2028\u2029]/gu;
+
+/** Escapes control characters, so that untrusted text is safe to print to a terminal. */
+export function escapeControls(text: string): string {
+  return text.replace(
+    UNPRINTABLE,
+    (one) => `\\u${one.charCodeAt(0).toString(16).padStart(4, '0')}`,
+  );
+}
+
+/** As `escapeControls`, but keeps tabs: a container's output uses them to indent stack traces. */
+export function escapeAllButTabs(line: string): string {
+  return line.split('\t').map(escapeControls).join('\t');
+}
+
+/**
+ * Returns JSON that is safe to print to a terminal. `JSON.stringify` alone does not escape the C1
+ * control characters.
+ */
+export function toJson(answer: object): string {
+  return escapeControls(JSON.stringify(answer));
+}
+
+/** `Service shop/web`, `Node a`. */
+export function describeObject({ kind, namespace, name }: ObjectRef): string {
+  return `${kind} ${namespace ? `${namespace}/` : ''}${name}`;
+}
+
+export const plural = (count: number, one: string, many = `${one}s`): string =>
+  `${count} ${count === 1 ? one : many}`;
+
+/** Formats a size in bytes with a unit. */
+export function humanBytes(bytes: number): string {
+  if (bytes < 1024) return plural(bytes, 'byte');
+  if (bytes < 1024 ** 2) return `${(bytes / 1024).toFixed(1)} KiB`;
+  if (bytes < 1024 ** 3) return `${(bytes / 1024 ** 2).toFixed(1)} MiB`;
+  return `${(bytes / 1024 ** 3).toFixed(1)} GiB`;
 }

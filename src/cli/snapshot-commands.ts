@@ -5,8 +5,7 @@ import type { Command } from 'commander';
 import { callControl, controlSocketPath, readControl } from '../control/client.ts';
 import { messageOf, SkeinError } from '../lib/errors.ts';
 import { localCommand, outputOption } from './arguments.ts';
-import { humanBytes } from './describe-recovery.ts';
-import { formatTable, say, sayAside } from './output.ts';
+import { formatTable, humanBytes, say, sayAside } from './output.ts';
 import { loadConfig } from './settings-flags.ts';
 
 type Flags = { readonly dataDir: string; readonly output: string };

@@ -7,10 +7,15 @@ import { callControl, controlSocketPath, readControl } from '../control/client.t
 import type { NodeStatusReport } from '../control/types.ts';
 import { hasCode, messageOf } from '../lib/errors.ts';
 import { localCommand, outputOption } from './arguments.ts';
-import { type AccessFlags, askApi, usesKubeconfig, withKubeconfig } from './cluster-access.ts';
+import {
+  type AccessFlags,
+  askApi,
+  PROBING_DEADLINE_MS,
+  usesKubeconfig,
+  withKubeconfig,
+} from './cluster-access.ts';
 import { describeStatus } from './describe.ts';
-import { toJson } from './describe-why.ts';
-import { say } from './output.ts';
+import { say, toJson } from './output.ts';
 import { type CheckedStatus, faultsIn, outagesAmong } from './status-verdict.ts';
 
 type StatusFlags = AccessFlags & {
@@ -79,7 +84,7 @@ async function askStatus(flags: StatusFlags, isRemote: boolean): Promise<Checked
     : readControl<NodeStatusReport>(flags.dataDir, '/status'));
   // Without a quorum the objects are stale, and the check fails anyway.
   if (!flags.check || !status.quorum) return status;
-  const { askOverview, PROBING_DEADLINE_MS } = await import('./why-commands.ts');
+  const { askOverview } = await import('./why-commands.ts');
   const outages: string[] = [];
   try {
     // A worker lacks most objects, so the replica that it is connected to counts the outages.

@@ -3,7 +3,8 @@
 import type { Overview, Problem, Unobserved } from '../contracts/diagnostics.ts';
 import type { MemberStatus, NodeStatusReport } from '../control/types.ts';
 import { isOutage } from '../diagnostics/outages.ts';
-import { countUnobserved, describeObject } from './describe-why.ts';
+import { countUnobserved } from './describe-why.ts';
+import { describeObject } from './output.ts';
 
 /** Only `--check` asks for the outages, since finding them reads every object. */
 export type CheckedStatus = NodeStatusReport &

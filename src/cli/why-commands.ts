@@ -11,11 +11,12 @@ import {
   askApi,
   contextNamespace,
   kubectlFlagsOf,
+  PROBING_DEADLINE_MS,
   usesKubeconfig,
   withKubeconfig,
 } from './cluster-access.ts';
-import { describeAdvice, describeExplanation, describeProblems, toJson } from './describe-why.ts';
-import { say, sayAside, sayVerbatim } from './output.ts';
+import { describeAdvice, describeExplanation, describeProblems } from './describe-why.ts';
+import { say, sayAside, sayVerbatim, toJson } from './output.ts';
 
 type Flags = AccessFlags & {
   readonly namespace?: string;
@@ -27,11 +28,6 @@ type Flags = AccessFlags & {
 type Asking = Flags & { readonly isRemote: boolean };
 type Access = Omit<Asking, 'namespace' | 'output'>;
 
-/**
- * The deadline of a question that waits for probes. For the overview, the node's own deadline is
- * slightly shorter.
- */
-export const PROBING_DEADLINE_MS = 65_000;
 /** Each question's route on the control socket, and its path below /skein/v1. */
 const QUESTIONS = {
   overview: { method: 'GET', path: '/overview', api: 'overview', deadlineMs: PROBING_DEADLINE_MS },

@@ -8,8 +8,7 @@ import type { SiteReport, WitnessReport } from '../control/witness-types.ts';
 import { hasCode, SkeinError } from '../lib/errors.ts';
 import { WITNESS_DATA_DIR } from '../witness/service-paths.ts';
 import { localCommand, outputOption } from './arguments.ts';
-import { escapeControls } from './describe-why.ts';
-import { formatTable, say } from './output.ts';
+import { escapeControls, formatTable, say } from './output.ts';
 
 type AtWitness = { readonly dataDir?: string };
 

@@ -5,8 +5,7 @@
  * cache.
  */
 
-import { type Authorizer, refusal } from '../api/auth/authorizer.ts';
-import { nodeOf } from '../api/auth/nodes/authorizer.ts';
+import { type Authorizer, nodeOf, refusal } from '../api/auth/authorizer.ts';
 import { asOwnActor } from '../api/auth/own-actors.ts';
 import { LiveKinds } from '../api/custom/live-kinds.ts';
 import { cloneJson } from '../api/objects/json.ts';

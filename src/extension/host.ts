@@ -9,6 +9,7 @@ import type { DiskUse } from '../../agents/node/pods/images/gc-policy.ts';
 import type { PeerImages } from '../../agents/node/pods/images/peer-images.ts';
 import type { Removal } from '../../agents/node/pods/images/removal.ts';
 import type { ImageStore, StoredImage } from '../../agents/node/pods/images/store.ts';
+import type { RuntimeChoice } from '../../agents/node/pods/runtime/open-runtime.ts';
 import type { Inbox } from '../actors/messages/inbox.ts';
 import type { OrderReceiver } from '../actors/orders/receiver.ts';
 import type { OrderSender } from '../actors/orders/sender.ts';
@@ -36,6 +37,11 @@ import type { NodeConfig } from '../settings/settings.ts';
 import type { StoreState } from '../store/state.ts';
 import type { Store, StoreReader } from '../store/types.ts';
 import type { ObjectApiComponents } from './object-api-port.ts';
+
+// The types of the host's parts, for features that pass such a part on.
+export type { MeshLink } from '../../agents/node/common/members.ts';
+export type { Answers, Findings } from '../diagnostics/types.ts';
+export type { Listener, Members, NodeConfig, SiteReport };
 
 /** `incarnation` differs after each start of the process. */
 type Incarnate = { readonly incarnation: string };
@@ -87,6 +93,14 @@ export type ReplicaHost = NodeHost & {
   readonly companyCertificate?: Pick<CertificateFiles, 'current'> | undefined;
   readonly journal: Journal;
   readonly diagnostics: Pick<Diagnostics, 'explain' | 'findings' | 'quorumFindings'>;
+  /** How a program on this machine reaches this node's API. */
+  readonly api: {
+    readonly url: string;
+    /** The CA certificates that are trusted now. They change during a rotation. */
+    authorityPem(): string;
+    /** The text of a kubeconfig that authenticates with `token`. */
+    kubeconfig(token: string): string;
+  };
   /** Resolves when the API server listens. */
   readonly apiServer: Promise<Pick<Listener, 'acceptPlain'>>;
   status(): NodeStatusReport;
@@ -107,6 +121,7 @@ export type LeaderHost = {
 export type NodePods = {
   readonly streams: ContainerStreams;
   readonly logs: ContainerLogs;
+  readonly runtime: RuntimeChoice;
   /** Resolves when the informers show every write that was committed before the call. */
   readBarrier(options: { readonly deadlineMs: number }): Promise<void>;
   /**

@@ -1,7 +1,6 @@
 /** Removes what a node has put into a container runtime that it does not use any more. */
 
 import { readdir, readFile } from 'node:fs/promises';
-import { SANDBOX_IMAGE } from '../../agents/node/pods/common/settings.ts';
 import { unlinkRuntimePlugins } from '../../agents/node/pods/runtime/daemon-queries.ts';
 import {
   type OpenRuntime,
@@ -12,6 +11,7 @@ import { dataPaths } from '../data-directory/data-dir.ts';
 import { messageOf, SkeinError } from '../lib/errors.ts';
 import type { Logger } from '../lib/logger.ts';
 import { exists } from '../lib/missing-files.ts';
+import { SANDBOX_IMAGE } from '../resources/core/pod/image-name.ts';
 import { DOCKER_ENDPOINT } from '../settings/runtime-settings.ts';
 import type { NodeConfig } from '../settings/settings.ts';
 import { removeContainers, stopContainers } from './end-containers.ts';

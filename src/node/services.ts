@@ -39,6 +39,7 @@ import { bindProblem } from '../settings/own-addresses.ts';
 import type { Gateway } from '../workers/replica/gateway.ts';
 import { startAfterRecovery } from './after-recovery.ts';
 import { agentOptions } from './agents/agent-options.ts';
+import { apiAccess } from './agents/api-access.ts';
 import { type ClusterImages, startClusterImages } from './agents/cluster-images.ts';
 import { startControllers } from './agents/controllers.ts';
 import { nodeHost, volumeDriverOf } from './agents/feature-host.ts';
@@ -168,6 +169,7 @@ export async function startServices(
     status,
     streamsOf,
     objects: { verbs: local.ownVerbs, kinds: local.kinds, store },
+    api: apiAccess(config, core.keyring),
     apiServer: apiServer.promise,
     workerOf: (peer) => gateway.workerOf(peer),
   };

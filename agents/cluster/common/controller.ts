@@ -128,3 +128,6 @@ function rethrowUnlessEnded(signal: AbortSignal): (error: unknown) => undefined 
     return undefined;
   };
 }
+
+/** The rule of an account that records events. */
+export const EVENTS = 'create,patch,update core,events.k8s.io events';

@@ -93,3 +93,6 @@ export function podFromTemplate(
     spec: structuredClone(template.spec),
   };
 }
+
+/** Label with the name of the revision, on pods and revisions. */
+export const REVISION_LABEL = 'controller-revision-hash';

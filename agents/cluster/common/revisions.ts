@@ -24,9 +24,8 @@ import {
 import { canonicalJson, deleteIfPresent } from '../../common/writes.ts';
 import { mayAdopt } from './claim-pods.ts';
 import { claimable, ownedBy } from './owner-index.ts';
+import { REVISION_LABEL } from './pods.ts';
 
-/** Label with the name of the revision, on pods and revisions. */
-export const REVISION_LABEL = 'controller-revision-hash';
 /** Maximum of name collisions before creating a revision fails. */
 const COLLISIONS_MAX = 16;
 

@@ -2,8 +2,7 @@
 
 import type { DaemonSet, Pod, Toleration } from '../../common/kinds.ts';
 import { controllerReference, type PodOwner } from '../../common/owners.ts';
-import { podFromTemplate } from '../common/pods.ts';
-import { REVISION_LABEL } from '../common/revisions.ts';
+import { podFromTemplate, REVISION_LABEL } from '../common/pods.ts';
 
 const GENERATION = 'deprecated.daemonset.template.generation';
 const NODE_NAME = 'metadata.name';

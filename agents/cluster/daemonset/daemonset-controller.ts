@@ -10,13 +10,9 @@ import type { ControllerContext, ControllerDeps } from '../common/controller.ts'
 import { addOwnerIndex, ownedPods } from '../common/owner-index.ts';
 import type { PodKeeper } from '../common/pod-keeper.ts';
 import { ownersOf, type PodOwnersWork, podOwnersController } from '../common/pod-owners.ts';
+import { REVISION_LABEL } from '../common/pods.ts';
 import { RejectionStreaks } from '../common/rejections.ts';
-import {
-  currentRevision,
-  deleteOldRevisions,
-  REVISION_LABEL,
-  revisionsOf,
-} from '../common/revisions.ts';
+import { currentRevision, deleteOldRevisions, revisionsOf } from '../common/revisions.ts';
 import { daemonPod, nodeNameOf, ownerOf } from './daemon-pod.ts';
 import { decideDaemons } from './decide-daemonset.ts';
 

@@ -10,9 +10,14 @@ import { byName } from '../../common/owners.ts';
 import { isPodRejected } from '../../common/rejected-pods.ts';
 import { firstUntolerated } from '../../common/taints.ts';
 import { pastMs } from '../../common/times.ts';
-import { isPodActive, isPodFinished, isPodReady, msUntilAvailable } from '../common/pods.ts';
+import {
+  isPodActive,
+  isPodFinished,
+  isPodReady,
+  msUntilAvailable,
+  REVISION_LABEL,
+} from '../common/pods.ts';
 import { rejectionBackoffMs } from '../common/rejections.ts';
-import { REVISION_LABEL } from '../common/revisions.ts';
 import { nodeNameOf, toleratingPod } from './daemon-pod.ts';
 
 export type DaemonInputs = {

@@ -4,8 +4,7 @@
  * permissions; further ones are in OWN_ROLES.
  */
 
-/** The rule of an account that records events. */
-export const EVENTS = 'create,patch,update core,events.k8s.io events';
+import { EVENTS } from '../common/controller.ts';
 
 /** Rules by the controller's name. */
 export const CONTROLLER_ROLES: Readonly<Record<string, string>> = {

@@ -7,9 +7,14 @@
 import { scaledValue } from '../../../src/resources/common/int-or-string.ts';
 import type { Pod, StatefulSet, StatefulSetStatus } from '../../common/kinds.ts';
 import { BURST_MAX } from '../common/batches.ts';
-import { hasBeenReady, isPodFinished, isPodReady, msUntilAvailable } from '../common/pods.ts';
+import {
+  hasBeenReady,
+  isPodFinished,
+  isPodReady,
+  msUntilAvailable,
+  REVISION_LABEL,
+} from '../common/pods.ts';
 import { rejectionBackoffMs } from '../common/rejections.ts';
-import { REVISION_LABEL } from '../common/revisions.ts';
 import { isSurplus, ordinalOf } from './identity.ts';
 
 export type StatefulInputs = {

@@ -9,8 +9,7 @@ import type {
   StatefulSet,
 } from '../../common/kinds.ts';
 import { controllerReference, type PodOwner } from '../../common/owners.ts';
-import { podFromTemplate } from '../common/pods.ts';
-import { REVISION_LABEL } from '../common/revisions.ts';
+import { podFromTemplate, REVISION_LABEL } from '../common/pods.ts';
 
 const POD_NAME = 'statefulset.kubernetes.io/pod-name';
 const POD_INDEX = 'apps.kubernetes.io/pod-index';

@@ -356,3 +356,11 @@ export type Filter =
     }
   /** The longest silence of the backend; 504 before a response. 0: no limit. Default 60 s. */
   | { readonly type: 'timeout'; readonly ms: number };
+
+/** ACME servers ask below this path, by plain HTTP (RFC 8555, 8.3). */
+export const CHALLENGES = '/.well-known/acme-challenge';
+
+/** `*.example.com` for `a.example.com`. */
+export function wildcardOf(name: string): string {
+  return name.replace(/^[^.]*/, '*');
+}

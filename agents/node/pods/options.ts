@@ -2,15 +2,11 @@
 
 import type { NodeDetails } from '../../../src/contracts/node-details.ts';
 import type { Evidence } from '../../../src/contracts/node-health.ts';
+import { SANDBOX_IMAGE } from '../../../src/resources/core/pod/image-name.ts';
 import type { ReplicatedMounts } from '../common/managed-volumes.ts';
 import type { NodeAgentDeps } from '../common/node-agent.ts';
 import type { GiveUpWhile } from '../common/volume-disk.ts';
-import {
-  type ClusterDns,
-  type PodSettings,
-  type RestartBackoffOptions,
-  SANDBOX_IMAGE,
-} from './common/settings.ts';
+import type { ClusterDns, PodSettings, RestartBackoffOptions } from './common/settings.ts';
 import { RESTART_BACKOFF_DEFAULTS } from './containers/restart-policy.ts';
 import type { CollectionPolicy } from './images/gc-policy.ts';
 import type { ImagePullFallback } from './images/images.ts';

@@ -5,7 +5,7 @@
 
 import { RESTORER } from '../../resources/storage/restored-claims.ts';
 import type { KubeObject } from '../../resources/types.ts';
-import { nodeOf } from '../auth/nodes/authorizer.ts';
+import { nodeOf } from '../auth/authorizer.ts';
 import { isOwnActor } from '../auth/own-actors.ts';
 import type { VerbRequest } from './types.ts';
 

@@ -5,11 +5,14 @@
 
 import type { PodSpec } from '../../resources/generated/kinds.ts';
 import type { KubeObject, ResourceKind } from '../../resources/types.ts';
-import { namespacePrefix, resourcePrefix } from '../../store/keys.ts';
+import { namespacePrefix, objectKey, resourcePrefix } from '../../store/keys.ts';
 import type { Key, StoredObject } from '../../store/types.ts';
+import { type DefinitionOutline, outlineOf } from '../custom/outline.ts';
 import type { ApiContext } from '../objects/context.ts';
 import { barrier } from '../objects/freshness.ts';
 import type { AdmissionRequest } from './types.ts';
+
+export { barrier };
 
 /** A resource by its group and plural. */
 type Resource = { readonly group: string; readonly plural: string };
@@ -98,4 +101,14 @@ export function templateIn(
     found = (found as Readonly<Record<string, unknown>> | undefined)?.[name];
   }
   return found === object ? undefined : (found as { readonly spec?: PodSpec } | undefined);
+}
+
+/** The CustomResourceDefinition `name` without its schemas; undefined if there is none. */
+export function definitionNamed(
+  { store }: ApiContext,
+  name: string,
+): DefinitionOutline | undefined {
+  const resource = { group: 'apiextensions.k8s.io', plural: 'customresourcedefinitions' };
+  const stored = store.get(objectKey({ ...resource, name }));
+  return stored && outlineOf(stored);
 }

@@ -17,8 +17,8 @@ import type {
 } from '../../resources/generated/kinds.ts';
 import type { KubeObject } from '../../resources/types.ts';
 import { objectKey } from '../../store/keys.ts';
+import { nodeOf } from '../auth/authorizer.ts';
 import { readCertificateRequest } from '../auth/certificate-requests.ts';
-import { nodeOf } from '../auth/nodes/authorizer.ts';
 import { referencesOf } from '../auth/nodes/pod-references.ts';
 import { barrier } from '../objects/freshness.ts';
 import { findCurrent } from './look-up.ts';

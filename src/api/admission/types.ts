@@ -9,6 +9,8 @@ import type { ApiContext, ApiRequest } from '../objects/context.ts';
 import { forbidden, subjectOf } from '../status.ts';
 import type { Connection, Target } from '../types.ts';
 
+export { warnOnce } from '../objects/context.ts';
+
 /**
  * The kind of a write to a subresource that has one of its own: Scale, Binding, Eviction,
  * TokenRequest.

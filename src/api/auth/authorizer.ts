@@ -174,3 +174,23 @@ export function refusal(attributes: Attributes, decision: Decision): ApiError {
     `User "${user.name}" cannot ${verb} resource "${what}" in API group "${group}" ${where}${why}`,
   );
 }
+
+/** The attributes of reading a pod's log; without a name, that of any pod in the namespace. */
+export function podLogAttributes(
+  namespace: string,
+  name: string,
+): Omit<ResourceAttributes, 'user'> {
+  return { verb: 'get', group: '', resource: 'pods', subresource: 'log', namespace, name };
+}
+
+export type ResourceAttributes = Extract<Attributes, { resource: string }>;
+
+const NODE_USER_PREFIX = 'system:node:';
+
+/** The node name of `user`; undefined if it is not a node. */
+export function nodeOf({ name, groups }: UserInfo): string | undefined {
+  const isNode = name.startsWith(NODE_USER_PREFIX) && groups.includes('system:nodes');
+  return isNode && name.length > NODE_USER_PREFIX.length
+    ? name.slice(NODE_USER_PREFIX.length)
+    : undefined;
+}

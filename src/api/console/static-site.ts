@@ -4,8 +4,8 @@ import { createHash } from 'node:crypto';
 import type { OutgoingHttpHeaders } from 'node:http';
 import { extname } from 'node:path';
 import type { ConsoleServer, ConsoleSettings } from '../../contracts/console-session.ts';
-import { wrongMethod } from '../http/errors.ts';
 import type { Exchange } from '../http/exchange.ts';
+import { wrongMethod } from '../status.ts';
 import { type BuiltFiles, findBuiltFiles } from './built-files.ts';
 import type { ConsoleComponents } from './types.ts';
 

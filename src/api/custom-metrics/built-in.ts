@@ -1,11 +1,11 @@
 /** The group versions of the built-in adapter, which is loaded at the first query. */
 
 import type { GroupVersion } from '../discovery/catalog.ts';
-import { wrongMethod } from '../http/errors.ts';
 import type { Exchange } from '../http/exchange.ts';
 import type { ApiPath, ResourcePath } from '../http/path.ts';
 import type { Query } from '../http/query.ts';
 import { sendValue } from '../http/respond.ts';
+import { wrongMethod } from '../status.ts';
 import type { AdapterComponents, PodPagesAdapter } from './adapter.ts';
 
 export const CUSTOM_METRICS = 'custom.metrics.k8s.io';

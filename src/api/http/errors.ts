@@ -9,16 +9,6 @@ export function unknownPath(why?: string): ApiError {
   return failure(404, 'NotFound', why === undefined ? text : `${text}: ${why}`, {});
 }
 
-/** 405 for a method that the resource does not have. */
-export function wrongMethod(): ApiError {
-  return failure(
-    405,
-    'MethodNotAllowed',
-    'the server does not allow this method on the requested resource',
-    {},
-  );
-}
-
 /**
  * 401 for invalid credentials. The reason is not disclosed, unless the type of credentials is never
  * supported, or the authenticator has a `cause` to tell.

@@ -2,11 +2,10 @@
 
 import type { Pod } from '../../resources/generated/kinds.ts';
 import type { Authorizer } from '../auth/authorizer.ts';
-import { wrongMethod } from '../http/errors.ts';
 import { contextOf, type Exchange } from '../http/exchange.ts';
 import { type HealthCheck, serveHealth } from '../http/health.ts';
 import { Query } from '../http/query.ts';
-import { failure, toApiError } from '../status.ts';
+import { failure, toApiError, wrongMethod } from '../status.ts';
 import { type StreamComponents, StreamEndpoints } from '../streams/endpoints.ts';
 import type { ApiVerbs } from '../types.ts';
 import { type NodePagesComponents, serveNodePage } from './pages/node-pages.ts';

@@ -1,13 +1,12 @@
 /** Attributes of a request, for authorization, flow control and the audit log. */
 
 import { type FieldSelector, parseFieldSelector } from '../../resources/common/fields.ts';
-import type { Attributes } from '../auth/authorizer.ts';
+import type { Attributes, ResourceAttributes } from '../auth/authorizer.ts';
+import { podLogAttributes } from '../auth/authorizer.ts';
 import { parsePath, type ResourcePath } from '../http/path.ts';
 import type { Query } from '../http/query.ts';
 import type { HttpRequest } from '../types.ts';
 import { verbOf } from './resources.ts';
-
-export type ResourceAttributes = Extract<Attributes, { resource: string }>;
 
 type RequestInfo = {
   readonly request: HttpRequest;
@@ -23,14 +22,6 @@ const OF_COLLECTIONS: ReadonlySet<string> = new Set(['list', 'watch', 'deletecol
  * the attributes of `pods/log` and an audit policy for that subresource covers it.
  */
 const LOG_SEARCH = '/skein/v1/logs';
-
-/** The attributes of reading a pod's log; without a name, that of any pod in the namespace. */
-export function podLogAttributes(
-  namespace: string,
-  name: string,
-): Omit<ResourceAttributes, 'user'> {
-  return { verb: 'get', group: '', resource: 'pods', subresource: 'log', namespace, name };
-}
 
 /** The attributes of a request for a resource. */
 export function resourceAttributes(

@@ -11,7 +11,6 @@ import { Answers } from '../http/answers.ts';
 import { readBody } from '../http/body.ts';
 import { badFieldsIn, decodeBody } from '../http/decode.ts';
 import { decodePatch } from '../http/decode-patch.ts';
-import { wrongMethod } from '../http/errors.ts';
 import { contextOf, type Exchange } from '../http/exchange.ts';
 import { FrameCache } from '../http/frame-cache.ts';
 import { ListBudget } from '../http/list-budget.ts';
@@ -23,7 +22,7 @@ import { SendBacklog } from '../http/send-backlog.ts';
 import { streamWatch } from '../http/watch-stream.ts';
 import { dryRunOfDelete, type WriteOptions, writeOptions } from '../http/write-options.ts';
 import { prefixFor } from '../objects/keys.ts';
-import { badRequest } from '../status.ts';
+import { badRequest, wrongMethod } from '../status.ts';
 import { includeObjectOf } from '../table/table.ts';
 import type { ApiVerbs, Patch, RequestContext, Target, WatchHandle } from '../types.ts';
 

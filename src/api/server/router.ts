@@ -12,7 +12,12 @@ import type { Aggregator } from '../aggregation/aggregator.ts';
 import type { Backend } from '../aggregation/backend.ts';
 import { forward } from '../aggregation/forward.ts';
 import type { Authenticator } from '../auth/authenticator.ts';
-import { type Attributes, type Decision, refusal } from '../auth/authorizer.ts';
+import {
+  type Attributes,
+  type Decision,
+  type ResourceAttributes,
+  refusal,
+} from '../auth/authorizer.ts';
 import { answerReview, findReview } from '../auth/reviews.ts';
 import type { TokenVerification } from '../auth/service-account-tokens.ts';
 import type { BuiltInMetrics } from '../custom-metrics/built-in.ts';
@@ -24,7 +29,7 @@ import type { Pass } from '../flow-control/flow-control.ts';
 import { readBody } from '../http/body.ts';
 import { decodeBody } from '../http/decode.ts';
 import { sendDocument } from '../http/documents.ts';
-import { notAcceptable, unknownPath, wrongMethod } from '../http/errors.ts';
+import { notAcceptable, unknownPath } from '../http/errors.ts';
 import type { Exchange } from '../http/exchange.ts';
 import { bodyFormatOf, discoveryForm, discoveryType, negotiate } from '../http/negotiate.ts';
 import { type ApiPath, parsePath, type ResourcePath } from '../http/path.ts';
@@ -36,14 +41,9 @@ import type { RouteLabels } from '../metrics/request-metrics.ts';
 import type { OpenApiDocuments } from '../openapi/documents.ts';
 import type { ProxyEndpoints } from '../proxy/endpoints.ts';
 import { isSiteProxy, siteVerb } from '../sites/site-route.ts';
-import { writeRefused } from '../status.ts';
+import { writeRefused, wrongMethod } from '../status.ts';
 import type { StreamEndpoints } from '../streams/endpoints.ts';
-import {
-  methodVerb,
-  type ResourceAttributes,
-  readsNodeLeases,
-  resourceAttributes,
-} from './attributes.ts';
+import { methodVerb, readsNodeLeases, resourceAttributes } from './attributes.ts';
 import { Cohorts } from './cohorts.ts';
 import type { DiagnosticRoutes, ServerParts } from './diagnostic-routes.ts';
 import { type FlowGate, isLongRunning } from './flow-gate.ts';

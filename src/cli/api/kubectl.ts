@@ -5,7 +5,7 @@ import { ApiError, failure } from '../../api/status.ts';
 import { messageOf, SkeinError } from '../../lib/errors.ts';
 import { attemptCommand, faultOf } from '../../lib/linux/command.ts';
 import { type RunningProgram, startProgram } from '../../lib/linux/program.ts';
-import { escapeControls } from '../describe-why.ts';
+import { escapeControls } from '../output.ts';
 import { kubectlEnvironment } from './kubectl-environment.ts';
 
 export type KubeconfigFlags = { readonly kubeconfig?: string; readonly context?: string };

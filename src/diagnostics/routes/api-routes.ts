@@ -2,12 +2,12 @@
 
 import { once } from 'node:events';
 import { refusal } from '../../api/auth/authorizer.ts';
-import { unknownPath, wrongMethod } from '../../api/http/errors.ts';
+import { unknownPath } from '../../api/http/errors.ts';
 import { type Exchange, observerOf } from '../../api/http/exchange.ts';
 import type { Query } from '../../api/http/query.ts';
 import { commonHeaders, send } from '../../api/http/respond.ts';
 import type { ServerParts, WhyTarget } from '../../api/server/diagnostic-routes.ts';
-import { badRequest, failure, notFound, subjectOf } from '../../api/status.ts';
+import { badRequest, failure, notFound, subjectOf, wrongMethod } from '../../api/status.ts';
 import { hasCode, messageOf } from '../../lib/errors.ts';
 import { countOutages } from '../outages.ts';
 import type { Answers, Period, RouteHandler, RouteSources } from '../types.ts';

@@ -1,6 +1,6 @@
 /** The RBAC rules of this feature's controllers, by service account name. */
 
-import { EVENTS } from '../../../agents/cluster/roles/controller-roles.ts';
+import { EVENTS } from '../../../agents/cluster/common/controller.ts';
 
 export const ROLES = {
   'alerts-controller': `

@@ -27,8 +27,7 @@ export const replica: ReplicaExtension = {
       controllers: ({ deps, customMetrics }) => [
         createChaosController(deps, {
           readLog: host.streamsOf,
-          nodes: async () =>
-            (await import('./wiring/node-chaos-ports.ts')).nodeChaosPorts(core, shared.clock),
+          nodes: async () => (await import('./wiring/node-chaos-ports.ts')).nodeChaosPorts(host),
           gameDay: { journal, explain: diagnostics.explain, customMetrics },
         }),
         createChaosDefinitionsController(deps, {

@@ -1,6 +1,6 @@
 /** The RBAC rules of this feature's controllers, by their accounts. */
 
-import { EVENTS } from '../../../agents/cluster/roles/controller-roles.ts';
+import { EVENTS } from '../../../agents/cluster/common/controller.ts';
 
 /**
  * The rules for sharing Services across sites. They do not allow creating Services: a site creates

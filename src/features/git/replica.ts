@@ -1,7 +1,6 @@
 /** What following git adds to a replica. */
 
-import { controller } from '../../../agents/cluster/common/controller.ts';
-import { EVENTS } from '../../../agents/cluster/roles/controller-roles.ts';
+import { controller, EVENTS } from '../../../agents/cluster/common/controller.ts';
 import type { ReplicaExtension } from '../../extension/feature.ts';
 import { anyOf, onFirstUse } from '../../extension/first-use.ts';
 

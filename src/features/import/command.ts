@@ -5,8 +5,7 @@
 
 import type { Command } from 'commander';
 import { kubectlFlagsOf } from '../../cli/cluster-access.ts';
-import { escapeControls, toJson } from '../../cli/describe-why.ts';
-import { say, sayAside } from '../../cli/output.ts';
+import { escapeControls, say, sayAside, toJson } from '../../cli/output.ts';
 import { messageOf, SkeinError } from '../../lib/errors.ts';
 import { withRunLock } from './apply/run-lock.ts';
 import { type Cluster, openCluster } from './clusters/cluster.ts';

@@ -1,6 +1,6 @@
 /** A report as text. Pure. */
 
-import { describeObject, escapeControls } from '../../cli/describe-why.ts';
+import { describeObject, escapeControls } from '../../cli/output.ts';
 import type { ObjectRef } from '../../contracts/diagnostics.ts';
 import { IMPORT_DATA } from '../../resources/storage/imported-claims.ts';
 import type { ObjectReport, Report } from './report.ts';

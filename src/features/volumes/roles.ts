@@ -1,6 +1,6 @@
 /** The RBAC rules of this feature's controllers, keyed by service account. */
 
-import { EVENTS } from '../../../agents/cluster/roles/controller-roles.ts';
+import { EVENTS } from '../../../agents/cluster/common/controller.ts';
 
 export const ROLES = {
   'replicated-volume-controller': `

@@ -6,6 +6,7 @@ import type { ActorSystem } from '../../actors/types.ts';
 import type { NodeExtension } from '../../extension/feature.ts';
 import type { NodeBasics, NodeHost } from '../../extension/host.ts';
 import { readMembers } from '../../membership/members.ts';
+import { runtimeOf } from '../../settings/runtime-settings.ts';
 import { readBarrierUnless } from './pod-ports.ts';
 
 type Sources = Pick<NodeHost, 'agentDeps' | 'images' | 'health'> & {
@@ -28,12 +29,13 @@ export function nodeHost<Context extends NodeBasics>(
   const readBarrier = readBarrierUnless(cutOff, store);
   const { pods, runningPods: running, spareBytes } = created;
   const { streams, logs, holdDown } = pods;
+  const runtime = runtimeOf(context.config);
   return {
     ...context,
     ...parts,
     client: parts.agentDeps.client,
     orders: new OrderReceiver({ mesh, inbox, actors, isReplica }, 'node'),
-    pods: { streams, logs, holdDown, readBarrier, running, spareBytes },
+    pods: { streams, logs, runtime, holdDown, readBarrier, running, spareBytes },
   };
 }
 

@@ -4,9 +4,13 @@
  * load` sends it.
  */
 
-import { digestTag, imagesOf } from '../../../agents/node/pods/images/names.ts';
-import { CARRIED_TAG } from '../../../agents/node/pods/images/peer-images.ts';
-import { platformTag, platformTags } from '../../../agents/node/pods/images/platforms.ts';
+import {
+  CARRIED_TAG,
+  digestTag,
+  imagesOf,
+  platformTag,
+  platformTags,
+} from '../../../agents/node/pods/images/names.ts';
 import type { Inbox } from '../../actors/messages/inbox.ts';
 import type { BlobSource } from '../../contracts/blobs.ts';
 import type { Clock } from '../../lib/clock.ts';

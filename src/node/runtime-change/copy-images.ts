@@ -1,8 +1,7 @@
 /** Copies a node's images from its former runtime to the new one. Deletes nothing in either. */
 
-import { SANDBOX_IMAGE } from '../../../agents/node/pods/common/settings.ts';
-import { digestOfTag, digestTag } from '../../../agents/node/pods/images/names.ts';
-import { CARRIED_TAG, LOAD_DEADLINE_MS } from '../../../agents/node/pods/images/peer-images.ts';
+import { CARRIED_TAG, digestOfTag, digestTag } from '../../../agents/node/pods/images/names.ts';
+import { LOAD_DEADLINE_MS } from '../../../agents/node/pods/images/peer-images.ts';
 import { ImagePins } from '../../../agents/node/pods/images/pins.ts';
 import {
   type ImageStore,
@@ -12,6 +11,7 @@ import {
 import type { ContainerRuntime } from '../../../agents/node/pods/ports.ts';
 import { hasCode, messageOf, SkeinError } from '../../lib/errors.ts';
 import type { Logger } from '../../lib/logger.ts';
+import { SANDBOX_IMAGE } from '../../resources/core/pod/image-name.ts';
 
 export type CopyComponents = {
   readonly from: { readonly imageStore: ImageStore };

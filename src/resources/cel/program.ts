@@ -12,6 +12,10 @@ import { FatalIssue, ISSUES_MAX, type Issue, issuesText, NOWHERE } from './synta
 import type { Type } from './types.ts';
 import { fail, sizeOf } from './values.ts';
 
+export type { Environment } from './checker.ts';
+export { BOOL, INT, STRING } from './types.ts';
+export type { Value } from './values.ts';
+
 export type Analysis =
   | { readonly issues: string }
   | {

@@ -5,9 +5,9 @@ import { mkdir, readdir, readFile, rename, rm, writeFile } from 'node:fs/promise
 import t, { type Test } from 'tap';
 import { removeControlGroups } from '../../../agents/node/pods/cgroups/groups.ts';
 import { nodeFilter } from '../../../agents/node/pods/common/labels.ts';
-import { SANDBOX_IMAGE } from '../../../agents/node/pods/common/settings.ts';
 import { openRuntime } from '../../../agents/node/pods/runtime/open-runtime.ts';
 import { runCommand } from '../../../src/lib/linux/command.ts';
+import { SANDBOX_IMAGE } from '../../../src/resources/core/pod/image-name.ts';
 import { startContainerd } from '../../support/containerd.ts';
 import { startDockerd, until } from '../../support/dockerd.ts';
 import { DEADLINE_MS, enterOwnMachine, lastLine, TestNode } from './machine.ts';

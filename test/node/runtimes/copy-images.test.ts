@@ -2,11 +2,11 @@
 
 import { statfs } from 'node:fs/promises';
 import t, { type Test } from 'tap';
-import { SANDBOX_IMAGE } from '../../../agents/node/pods/common/settings.ts';
 import { ImagePins } from '../../../agents/node/pods/images/pins.ts';
 import type { RuntimeInfo } from '../../../agents/node/pods/ports.ts';
 import { silentLogger } from '../../../src/lib/logger.ts';
 import { copyImages } from '../../../src/node/runtime-change/copy-images.ts';
+import { SANDBOX_IMAGE } from '../../../src/resources/core/pod/image-name.ts';
 import { MemoryImages } from '../../agents/node/pods/memory-images.ts';
 import { testdir } from '../../support/testdir.ts';
 

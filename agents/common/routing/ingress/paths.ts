@@ -2,14 +2,13 @@
 
 import type { HTTPIngressPath } from '../../kinds.ts';
 import type { PathMatch } from '../model.ts';
+import { CHALLENGES } from '../model.ts';
 import { whyNoRegex } from '../references.ts';
 import type { ServedIngress } from './served-ingress.ts';
 
 export type PlainMatch = Exclude<PathMatch, { type: 'regex' }>;
 
 export const EVERY_PATH: PlainMatch = { type: 'prefix', value: '/' };
-/** ACME servers ask below this path, by plain HTTP (RFC 8555, 8.3). */
-export const CHALLENGES = '/.well-known/acme-challenge';
 /** Leaves room for quoting and anchoring within the length of a regular expression. */
 export const PATH_CHARACTERS_MAX = 500;
 

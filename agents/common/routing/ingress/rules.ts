@@ -2,12 +2,13 @@
 
 import { endsStep, type Steps } from '../../../../src/lib/event-loop/time-budget.ts';
 import type { Action, Condition, Filter, PathMatch, Rule } from '../model.ts';
+import { CHALLENGES } from '../model.ts';
 import type { HostContext } from './authentication.ts';
 import { configureBackend, resolveOrDefault, resolvePort } from './backends.ts';
 import { splitsOf } from './canary.ts';
 import { ingressFiltersOf, routeFiltersOf } from './filters.ts';
 import { bypassedBy, describeHost, type Host, hasRuleFor, type Route } from './hosts.ts';
-import { CHALLENGES, regexMatchOf } from './paths.ts';
+import { regexMatchOf } from './paths.ts';
 import { appRootOf, redirectOf, slashRedirectsOf } from './redirects.ts';
 import { GETS_503, type ServedIngress } from './served-ingress.ts';
 

@@ -2,6 +2,7 @@
 
 import { endsStep, type Steps } from '../../../../src/lib/event-loop/time-budget.ts';
 import type { Certificate, ServerName } from '../model.ts';
+import { wildcardOf } from '../model.ts';
 import { providingNamespace, wasProvider } from '../ownership/certificates.ts';
 import { hostName } from '../ownership/names.ts';
 import { resolvePort } from './backends.ts';
@@ -131,11 +132,6 @@ function* addSpares(
       add(host, spare);
     if (endsStep()) yield;
   }
-}
-
-/** `*.example.com` for `a.example.com`. */
-export function wildcardOf(name: string): string {
-  return name.replace(/^[^.]*/, '*');
 }
 
 function* offersOf(owner: ServedIngress): Steps<Offers> {

@@ -7,12 +7,12 @@
 
 import { formatKey } from '../../../../src/client/keys.ts';
 import { endsStep, type Steps } from '../../../../src/lib/event-loop/time-budget.ts';
-import { CHALLENGES } from '../ingress/paths.ts';
 import { isChallenge } from '../merge.ts';
 import type { Condition, Rule, Socket, VirtualHost } from '../model.ts';
+import { CHALLENGES } from '../model.ts';
 import { widerHosts } from '../precedence.ts';
 import type { RoutingView } from '../translation.ts';
-import { TLS_CERTIFICATE_KIND } from './names.ts';
+import { CHALLENGE_PORT, TLS_CERTIFICATE_KIND } from './names.ts';
 import type { SecretRequest } from './secret-requests.ts';
 
 /** What the proxies read of a TLSCertificate. */
@@ -21,9 +21,6 @@ type Challenged = {
     readonly http01?: { readonly thumbprint: string; readonly hosts: readonly string[] };
   };
 };
-
-/** ACME servers connect to no other port. */
-export const CHALLENGE_PORT = 80;
 
 /** The sockets, with a rule for each host whose TLSCertificate is proven by HTTP. */
 export function* withChallengeAnswers(

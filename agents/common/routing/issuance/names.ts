@@ -17,3 +17,6 @@ export function issuerAskedBy({ metadata: { annotations = {} } }: KubeObject): s
     (annotations[TLS_ACME_ANNOTATION] === 'true' ? 'default' : undefined)
   );
 }
+
+/** ACME servers connect to no other port. */
+export const CHALLENGE_PORT = 80;

@@ -56,6 +56,3 @@ export function fieldsOf(settings: PodSettings, pod: Pod, podIPs: readonly strin
   const { nodeName, hostIPs, allocatable } = settings;
   return { pod, nodeName, hostIPs, allocatable, podIPs: pod.spec.hostNetwork ? hostIPs : podIPs };
 }
-
-/** The default image of sandboxes, which each node builds. */
-export const SANDBOX_IMAGE = 'skein/pause:1';

@@ -5,9 +5,10 @@
 
 import { constants, open } from 'node:fs/promises';
 import { decodeCharacters } from '../../../../src/lib/decode-text.ts';
+import { pathOfOpened } from '../../../../src/lib/linux/open-entry.ts';
 import type { EnvVar } from '../../../common/kinds.ts';
 import type { AnyContainer } from '../common/pod-spec.ts';
-import { openAsRoot, pathOfOpened } from '../volumes/safe-path.ts';
+import { openAsRoot } from '../volumes/safe-path.ts';
 import type { EnvValue } from './env.ts';
 
 type FileKeyRef = NonNullable<NonNullable<EnvVar['valueFrom']>['fileKeyRef']>;

@@ -29,9 +29,9 @@ import type {
 import { type PullAttempt, tryCredentials } from './attempts.ts';
 import { withoutSecrets } from './credentials.ts';
 import type { Keyring } from './keyring.ts';
-import { digestTag, isOnlyMounted, pullName } from './names.ts';
+import { digestTag, isOnlyMounted, platformTag, pullName } from './names.ts';
 import type { PeerImages } from './peer-images.ts';
-import { type Built, canRun, describeForeign, isNative, platformTag } from './platforms.ts';
+import { type Built, canRun, describeForeign, isNative } from './platforms.ts';
 import type { ImageStore } from './store.ts';
 
 /** Applies when the policy is Always, the image is present, and the registry is unreachable. */

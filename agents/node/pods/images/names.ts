@@ -1,5 +1,6 @@
 /** The names under which the container runtime knows images. Pure. */
 
+import { NODE_ARCHITECTURES } from '../../../../src/lib/architecture.ts';
 import { DIGEST_TAG } from '../../../../src/resources/core/pod/image-name.ts';
 import type { Pod } from '../../../common/kinds.ts';
 
@@ -46,3 +47,28 @@ function runBy({ spec }: Pod): string[] {
 function mountedBy({ spec }: Pod): string[] {
   return (spec.volumes ?? []).flatMap(({ image }) => image?.reference ?? []);
 }
+
+/** The tag of an image that a Bundle carries: a prefix, the image's id, and perhaps its own tag. */
+export const CARRIED_TAG = /:(hub|fleet)-[0-9a-f]{64}(?:-[\w.-]+)?$/;
+
+const PLATFORM_SUFFIX = new RegExp(`--linux-(?:${NODE_ARCHITECTURES.join('|')})$`);
+
+const TAG_LENGTH_MAX = 128;
+
+/**
+ * The name of an image for the nodes of one architecture: `app:1--linux-arm64` for `app:1`. Undefined
+ * for an id, a name with a digest, and a platform tag. Pure.
+ */
+export function platformTag(name: string, architecture: string): string | undefined {
+  if (name.startsWith('sha256:') || name.includes('@') || PLATFORM_SUFFIX.test(name))
+    return undefined;
+  const [tagged, suffix] = [taggedName(name), `--linux-${architecture}`];
+  return tagged.slice(0, tagged.lastIndexOf(':') + 1 + TAG_LENGTH_MAX - suffix.length) + suffix;
+}
+
+/** The platform tags of a name, for every architecture of nodes. Pure. */
+export const platformTags = (name: string): string[] =>
+  NODE_ARCHITECTURES.flatMap((architecture) => platformTag(name, architecture) ?? []);
+
+/** `app:1` for `app:1--linux-arm64`; any other name as it is. Pure. */
+export const plainName = (name: string): string => name.replace(PLATFORM_SUFFIX, '');

@@ -15,16 +15,16 @@ import type { PullProgress } from '../ports.ts';
 import { architectureOf, packArchive, readSmall } from './archive.ts';
 import { BlobServer } from './blob-server.ts';
 import type { DiskUse } from './gc-policy.ts';
-import { digestOfTag, digestTag, taggedName } from './names.ts';
-import { ImagePins, type Pin } from './pins.ts';
 import {
-  type Built,
-  canRun,
-  describeForeign,
-  isNative,
+  CARRIED_TAG,
+  digestOfTag,
+  digestTag,
   plainName,
   platformTag,
-} from './platforms.ts';
+  taggedName,
+} from './names.ts';
+import { ImagePins, type Pin } from './pins.ts';
+import { type Built, canRun, describeForeign, isNative } from './platforms.ts';
 import { presentLayers } from './present-layers.ts';
 import type { ImageContent, ImageStore } from './store.ts';
 import { TagTimes } from './tag-times.ts';
@@ -95,9 +95,6 @@ export type FetchOutcome =
   | { readonly kind: 'none' }
   /** `foreign`: peers have it only for architectures that this node cannot run. */
   | { readonly kind: 'failed' | 'foreign'; readonly message: string };
-
-/** The tag of an image that a Bundle carries: a prefix, the image's id, and perhaps its own tag. */
-export const CARRIED_TAG = /:(hub|fleet)-[0-9a-f]{64}(?:-[\w.-]+)?$/;
 
 const ASK_DEADLINE_MS = 3_000;
 const FIND_DEADLINE_MS = 10_000;

@@ -20,7 +20,7 @@ import {
   type Listed,
   listedImages,
 } from './archive-lists.ts';
-import { platformTag } from './platforms.ts';
+import { platformTag } from './names.ts';
 
 type Found = Listed & { readonly architecture: string };
 /** True if this machine has an image of its own architecture under the name. */

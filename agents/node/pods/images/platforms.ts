@@ -1,16 +1,12 @@
 /** Which images this machine can run, and the names of those that it holds for other machines. */
 
 import { readdir, readFile } from 'node:fs/promises';
-import { ARCHITECTURE, NODE_ARCHITECTURES } from '../../../../src/lib/architecture.ts';
-import { taggedName } from './names.ts';
+import { ARCHITECTURE } from '../../../../src/lib/architecture.ts';
 
 export type Built = {
   /** As the image's configuration has it. An image without one runs everywhere. */
   readonly architecture?: string | undefined;
 };
-
-const PLATFORM_SUFFIX = new RegExp(`--linux-(?:${NODE_ARCHITECTURES.join('|')})$`);
-const TAG_LENGTH_MAX = 128;
 
 /** The 32-bit programs that a 64-bit kernel usually runs too. */
 const ALSO_RUNS: Readonly<Record<string, string>> = { amd64: '386', arm64: 'arm' };
@@ -25,24 +21,6 @@ const ELF_MACHINES: Readonly<Record<string, string>> = {
   riscv64: 'f300',
   s390x: '0016',
 };
-
-/**
- * The name of an image for the nodes of one architecture: `app:1--linux-arm64` for `app:1`. Undefined
- * for an id, a name with a digest, and a platform tag. Pure.
- */
-export function platformTag(name: string, architecture: string): string | undefined {
-  if (name.startsWith('sha256:') || name.includes('@') || PLATFORM_SUFFIX.test(name))
-    return undefined;
-  const [tagged, suffix] = [taggedName(name), `--linux-${architecture}`];
-  return tagged.slice(0, tagged.lastIndexOf(':') + 1 + TAG_LENGTH_MAX - suffix.length) + suffix;
-}
-
-/** The platform tags of a name, for every architecture of nodes. Pure. */
-export const platformTags = (name: string): string[] =>
-  NODE_ARCHITECTURES.flatMap((architecture) => platformTag(name, architecture) ?? []);
-
-/** `app:1` for `app:1--linux-arm64`; any other name as it is. Pure. */
-export const plainName = (name: string): string => name.replace(PLATFORM_SUFFIX, '');
 
 /** True if the image is built for this machine. */
 export const isNative = ({ architecture }: Built): boolean =>

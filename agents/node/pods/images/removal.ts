@@ -1,9 +1,8 @@
 /** What `skein image remove` does on one node. */
 
 import { canonicalName } from '../../../../src/resources/core/pod/image-name.ts';
-import { digestOfTag } from './names.ts';
+import { digestOfTag, platformTags } from './names.ts';
 import type { ImagePins } from './pins.ts';
-import { platformTags } from './platforms.ts';
 import type { ImageStore, StoredImage } from './store.ts';
 
 /** `in-use`: a container uses the image, so the image stays and only its pin is removed. */

@@ -2,9 +2,9 @@
 
 import { ARCHITECTURE, NODE_ARCHITECTURES } from '../../../../src/lib/architecture.ts';
 import { SkeinError } from '../../../../src/lib/errors.ts';
-import { taggedName } from './names.ts';
-import { CARRIED_TAG, type PeerImages } from './peer-images.ts';
-import { type Built, canRun, describeForeign, isNative, platformTag } from './platforms.ts';
+import { CARRIED_TAG, platformTag, taggedName } from './names.ts';
+import type { PeerImages } from './peer-images.ts';
+import { type Built, canRun, describeForeign, isNative } from './platforms.ts';
 import type { ImageStore } from './store.ts';
 
 /** One of the images that an archive has for a name. `id` is its `configId`. */

@@ -12,11 +12,12 @@ import { hasCode, SkeinError } from '../../../../src/lib/errors.ts';
 import { KeyedMutex } from '../../../../src/lib/keyed-mutex.ts';
 import { runCommand } from '../../../../src/lib/linux/command.ts';
 import { readMounts } from '../../../../src/lib/linux/mounts.ts';
+import { pathOfOpened } from '../../../../src/lib/linux/open-entry.ts';
 import { ifMissing } from '../../../../src/lib/missing-files.ts';
 import { backendOf, externalMounts } from './external-mounts.ts';
 import type { Mounter } from './mounter.ts';
 import { type ChangePolicy, setVolumeOwnership } from './ownership.ts';
-import { makeInside, openInside, pathOfOpened } from './safe-path.ts';
+import { makeInside, openInside } from './safe-path.ts';
 
 export type FileWork =
   /** Checks a hostPath's type, and creates it if the type says so. */

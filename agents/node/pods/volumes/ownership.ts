@@ -5,7 +5,8 @@
 
 import type { Stats } from 'node:fs';
 import { chmod, lchown, lstat, opendir } from 'node:fs/promises';
-import { openDirectory, openEntry, pathOfOpened } from './safe-path.ts';
+import { openEntry, pathOfOpened } from '../../../../src/lib/linux/open-entry.ts';
+import { openDirectory } from './safe-path.ts';
 
 export type ChangePolicy = 'Always' | 'OnRootMismatch';
 

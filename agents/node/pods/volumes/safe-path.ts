@@ -15,12 +15,9 @@ import {
   stat,
 } from 'node:fs/promises';
 import { join } from 'node:path';
+import { O_PATH, openEntry, pathOfOpened } from '../../../../src/lib/linux/open-entry.ts';
 import { ifMissing } from '../../../../src/lib/missing-files.ts';
 
-/**
- * Missing from Node's constants. It does not open for reading, so devices and FIFOs cannot block.
- */
-const O_PATH = 0o10000000;
 const PERMISSIONS = 0o7777;
 /** The most components of one path, including those of its symlinks. Each may hold a descriptor. */
 const COMPONENTS_MAX = 255;
@@ -100,16 +97,6 @@ export async function makeInside(root: string, path: string): Promise<void> {
   } finally {
     await at.close();
   }
-}
-
-/** The /proc path of the descriptor, valid for other processes and across renames. */
-export function pathOfOpened({ fd }: FileHandle): string {
-  return `/proc/${process.pid}/fd/${fd}`;
-}
-
-/** Opens `path` with O_PATH, without following a symlink. */
-export function openEntry(path: string): Promise<FileHandle> {
-  return open(path, O_PATH | constants.O_NOFOLLOW);
 }
 
 /** As `openEntry`, for a directory; rejects with ENOTDIR or ELOOP for anything else. */

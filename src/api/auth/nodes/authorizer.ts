@@ -13,12 +13,11 @@ import type {
 import type { KubeObject } from '../../../resources/types.ts';
 import { objectKey } from '../../../store/keys.ts';
 import type { StoreReader } from '../../../store/types.ts';
-import type { UserInfo } from '../../types.ts';
 import type { Attributes, Authorizer, Decision } from '../authorizer.ts';
+import { nodeOf } from '../authorizer.ts';
 import { NodePods } from './node-pods.ts';
 import { referencesOf } from './pod-references.ts';
 
-const PREFIX = 'system:node:';
 const READ = ['get', 'list', 'watch'];
 const OWN = ['get', 'create', 'update', 'patch', 'delete'];
 
@@ -93,12 +92,6 @@ const BY_FIELD: Readonly<Record<string, string>> = {
 
 const ALLOWED: Decision = { allowed: true, reason: '' };
 const NO_OPINION: Decision = { allowed: false, reason: '' };
-
-/** The node name of `user`; undefined if it is not a node. */
-export function nodeOf({ name, groups }: UserInfo): string | undefined {
-  const isNode = name.startsWith(PREFIX) && groups.includes('system:nodes');
-  return isNode && name.length > PREFIX.length ? name.slice(PREFIX.length) : undefined;
-}
 
 /** Creates the node authorizer; it has no opinion about other users. */
 export function createNodeAuthorizer(

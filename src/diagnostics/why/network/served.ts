@@ -1,6 +1,5 @@
 /** Checks what the proxies do with the requests of an Ingress or a route. */
 
-import { wildcardOf } from '../../../../agents/common/routing/ingress/server-names.ts';
 import type {
   Backend,
   Certificate,
@@ -8,6 +7,7 @@ import type {
   Rule,
   Socket,
 } from '../../../../agents/common/routing/model.ts';
+import { wildcardOf } from '../../../../agents/common/routing/model.ts';
 import { widerHosts } from '../../../../agents/common/routing/precedence.ts';
 import type { Warning } from '../../../../agents/common/routing/translation.ts';
 import { parseKey } from '../../../client/keys.ts';

@@ -1,6 +1,6 @@
 /** Explains ReplicaSets, ReplicationControllers, StatefulSets and DaemonSets. */
 
-import { REVISION_LABEL } from '../../../../agents/cluster/common/revisions.ts';
+import { REVISION_LABEL } from '../../../../agents/cluster/common/pods.ts';
 import { toleratingPod } from '../../../../agents/cluster/daemonset/daemon-pod.ts';
 import { controllerOf } from '../../../../agents/common/owners.ts';
 import { isPodRejected } from '../../../../agents/common/rejected-pods.ts';

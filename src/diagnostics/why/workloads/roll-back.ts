@@ -1,6 +1,6 @@
 /** Proposes a roll-back, but only to a revision that is known to have run. */
 
-import { REVISION_LABEL } from '../../../../agents/cluster/common/revisions.ts';
+import { REVISION_LABEL } from '../../../../agents/cluster/common/pods.ts';
 import type { Remedy } from '../../../contracts/diagnostics.ts';
 import { collect, type Steps } from '../../../lib/event-loop/time-budget.ts';
 import type { Pod } from '../../../resources/generated/kinds.ts';

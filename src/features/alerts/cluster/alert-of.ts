@@ -1,8 +1,8 @@
 /** The labels and annotations of alerts. Pure. */
 
 import type { Remedy } from '../../../contracts/diagnostics.ts';
-import type { Findings } from '../../../diagnostics/types.ts';
 import { titleOf } from '../../../diagnostics/why/common/refs.ts';
+import type { Findings } from '../../../extension/host.ts';
 import type { Alert, AlertReceiverSpec } from '../kinds/alert-receiver.ts';
 
 export type AlertContent = Pick<Alert, 'labels' | 'annotations'>;

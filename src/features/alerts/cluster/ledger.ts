@@ -3,7 +3,7 @@
  * the states. Pure.
  */
 
-import type { Findings } from '../../../diagnostics/types.ts';
+import type { Findings } from '../../../extension/host.ts';
 import { backoffMs } from '../../../lib/backoff.ts';
 import type { Steps } from '../../../lib/event-loop/time-budget.ts';
 import { isoSeconds } from '../../../lib/iso-seconds.ts';

@@ -1,7 +1,7 @@
 /** Sends one receiver its unsent alerts, the repeats that Alertmanager needs, and the heartbeat. */
 
 import type { ControllerDeps } from '../../../../agents/cluster/common/controller.ts';
-import type { Findings } from '../../../diagnostics/types.ts';
+import type { Findings } from '../../../extension/host.ts';
 import { backoffMs } from '../../../lib/backoff.ts';
 import { runYielding } from '../../../lib/event-loop/time-budget.ts';
 import { isoSeconds } from '../../../lib/iso-seconds.ts';

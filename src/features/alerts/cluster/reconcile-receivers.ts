@@ -7,7 +7,7 @@ import type { ControllerContext } from '../../../../agents/cluster/common/contro
 import { withTransitionTimes } from '../../../../agents/cluster/common/transition-times.ts';
 import { sameStatus } from '../../../../agents/common/writes.ts';
 import { runReconciler } from '../../../client/reconciler.ts';
-import type { Answers } from '../../../diagnostics/types.ts';
+import type { Answers } from '../../../extension/host.ts';
 import { messageOf } from '../../../lib/errors.ts';
 import { runYielding } from '../../../lib/event-loop/time-budget.ts';
 import { isoSeconds } from '../../../lib/iso-seconds.ts';

@@ -6,8 +6,8 @@ import {
   controller,
 } from '../../../../agents/cluster/common/controller.ts';
 import { untilAny } from '../../../../agents/common/until-any.ts';
-import type { Answers } from '../../../diagnostics/types.ts';
 import { anyOf, onFirstUse } from '../../../extension/first-use.ts';
+import type { Answers } from '../../../extension/host.ts';
 import { messageOf } from '../../../lib/errors.ts';
 
 const ANY_RECEIVER = anyOf('alertreceivers.skein.io');

@@ -4,11 +4,16 @@ import { setTimeout as pause } from 'node:timers/promises';
 import type { Command } from 'commander';
 import { outputOption } from '../../../cli/arguments.ts';
 import { findCommand } from '../../../cli/command-tree.ts';
-import { humanBytes } from '../../../cli/describe-recovery.ts';
-import { escapeControls, toJson } from '../../../cli/describe-why.ts';
 import { warnIfNotCurrent } from '../../../cli/last-known.ts';
 import { clusterCommand, type NodeAccess, nodeOf, nodeToChange } from '../../../cli/node-access.ts';
-import { formatTable, pasteableKubectl, say } from '../../../cli/output.ts';
+import {
+  escapeControls,
+  formatTable,
+  humanBytes,
+  pasteableKubectl,
+  say,
+  toJson,
+} from '../../../cli/output.ts';
 import { SkeinError } from '../../../lib/errors.ts';
 import { findCondition } from '../../../resources/common/conditions.ts';
 import type { BackupRun } from '../kinds/backup-run.ts';

@@ -1,9 +1,9 @@
 /** Decides the hosts of a certificate, whether it is due, and its conditions. Pure. */
 
 import { isWithin } from '../../../../agents/cluster/common/rfc2136/names.ts';
-import { wildcardOf } from '../../../../agents/common/routing/ingress/server-names.ts';
 import { issuerAskedBy } from '../../../../agents/common/routing/issuance/names.ts';
 import type { SecretRequest } from '../../../../agents/common/routing/issuance/secret-requests.ts';
+import { wildcardOf } from '../../../../agents/common/routing/model.ts';
 import { isoSeconds } from '../../../lib/iso-seconds.ts';
 import type { CertificateIssuer } from '../kinds/certificate-issuer.ts';
 import {

@@ -2,7 +2,7 @@
 
 import type { ControllerContext } from '../../../../agents/cluster/common/controller.ts';
 import { GATEWAY_KINDS } from '../../../../agents/common/routing/gateway/kinds.ts';
-import { CHALLENGE_PORT } from '../../../../agents/common/routing/issuance/challenge-answers.ts';
+import { CHALLENGE_PORT } from '../../../../agents/common/routing/issuance/names.ts';
 import type { SecretRequest } from '../../../../agents/common/routing/issuance/secret-requests.ts';
 import type { IngressService } from '../../../../agents/common/routing/translation.ts';
 import { Translator } from '../../../../agents/common/routing/translator.ts';

@@ -1,15 +1,14 @@
 /** Who may write which chaos object. src/features/chaos/kinds/README.md has the rules. */
 
-import { type AdmissionRequest, refuse } from '../../../api/admission/types.ts';
-import { nodeOf } from '../../../api/auth/nodes/authorizer.ts';
-import { outlineOf } from '../../../api/custom/outline.ts';
-import { warnOnce } from '../../../api/objects/context.ts';
+import { definitionNamed } from '../../../api/admission/look-up.ts';
+import { type AdmissionRequest, refuse, warnOnce } from '../../../api/admission/types.ts';
+import { nodeOf } from '../../../api/auth/authorizer.ts';
 import { invalid, subjectOf } from '../../../api/status.ts';
 import { SCHEDULED_GAME_DAYS_LEVEL } from '../../../consensus/versions.ts';
 import { sameJson } from '../../../resources/common/equality.ts';
 import { forbidden } from '../../../resources/common/field-errors.ts';
 import type { KubeObject } from '../../../resources/types.ts';
-import { objectKey } from '../../../store/keys.ts';
+
 import type { Injection } from '../kinds/injection.ts';
 import { malformedFieldOf } from '../kinds/injection-status.ts';
 import {
@@ -133,11 +132,7 @@ function isUnleashed(object: KubeObject, old: KubeObject | undefined): boolean {
 }
 
 function isOurs({ verbs, target }: AdmissionRequest): boolean {
-  return isCarriedOut(target.kind.kind as ChaosKind, (name) => {
-    const resource = { group: 'apiextensions.k8s.io', plural: 'customresourcedefinitions' };
-    const stored = verbs.store.get(objectKey({ ...resource, name }));
-    return stored && outlineOf(stored);
-  });
+  return isCarriedOut(target.kind.kind as ChaosKind, (name) => definitionNamed(verbs, name));
 }
 
 function isSkein({ context }: AdmissionRequest): boolean {

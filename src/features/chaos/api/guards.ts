@@ -1,8 +1,8 @@
 /** Admission checks for an experiment: the rights of its author, and the opt-in of namespaces. */
 
+import { barrier } from '../../../api/admission/look-up.ts';
 import { type AdmissionRequest, refuse } from '../../../api/admission/types.ts';
 import { isAllowed } from '../../../api/auth/authorizer.ts';
-import { barrier } from '../../../api/objects/freshness.ts';
 import type { KubeObject } from '../../../resources/types.ts';
 import { objectKey } from '../../../store/keys.ts';
 import { hasOptedIn, INJECT_ANNOTATION } from '../kinds/kinds.ts';

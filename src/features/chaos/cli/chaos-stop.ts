@@ -6,8 +6,7 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import type { Command } from 'commander';
 import { type AccessFlags, postToApi, usesKubeconfig } from '../../../cli/cluster-access.ts';
-import { escapeControls } from '../../../cli/describe-why.ts';
-import { pasteableKubectl, say, sayAside } from '../../../cli/output.ts';
+import { escapeControls, pasteableKubectl, say, sayAside } from '../../../cli/output.ts';
 import { callControl, controlSocketPath } from '../../../control/client.ts';
 import { dataPaths, readNodeFile } from '../../../data-directory/data-dir.ts';
 import { hasCode, messageOf } from '../../../lib/errors.ts';

@@ -1,8 +1,8 @@
 /** What chaos adds to the console. */
 
-import type { FeatureViews } from '../../../console/extension.ts';
+import type { FeatureViews } from '../../../console/kit.ts';
+import { lazy } from '../../../console/kit.ts';
 import { valueAt } from '../../../console/objects/common/values.ts';
-import { lazy } from '../../../console/ui/lazy.tsx';
 
 export const views: FeatureViews = {
   pages: [

@@ -2,10 +2,8 @@
 
 import type * as v from 'valibot';
 import type { Infer } from '../../../lib/schema.ts';
-import type { Environment } from '../../../resources/cel/checker.ts';
-import { analyze, compile } from '../../../resources/cel/program.ts';
-import { BOOL, INT, STRING } from '../../../resources/cel/types.ts';
-import type { Value } from '../../../resources/cel/values.ts';
+import type { Environment, Value } from '../../../resources/cel/program.ts';
+import { analyze, BOOL, compile, INT, STRING } from '../../../resources/cel/program.ts';
 import { checkStructure } from '../../../resources/common/decode.ts';
 import { invalid, invalidWithoutValue, tooLong } from '../../../resources/common/field-errors.ts';
 import { podKind } from '../../../resources/core/pod/pod.ts';

@@ -1,12 +1,12 @@
 /** The interface between the chaos agent and the injector of one kind of fault. */
 
-import type { Members } from '../../../../agents/node/common/members.ts';
 import type { NodeAgentContext } from '../../../../agents/node/common/node-agent.ts';
 import type {
   RunningContainer,
   RunningPod,
   RunningPods,
 } from '../../../../agents/node/common/running-pods.ts';
+import type { Members } from '../../../extension/host.ts';
 import type { FaultLease } from '../../../faults/types.ts';
 import type { LocalNode } from '../faults/node/action.ts';
 import type { Counters, InjectionSpec, Target, TargetStatus } from '../kinds/injection.ts';

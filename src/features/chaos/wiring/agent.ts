@@ -2,7 +2,7 @@
 
 import type { NodeAgent } from '../../../../agents/node/common/node-agent.ts';
 import type { NodeHost } from '../../../extension/host.ts';
-import { runtimeOf } from '../../../settings/runtime-settings.ts';
+
 import { createChaosAgent } from '../node/chaos-agent.ts';
 
 /**
@@ -16,7 +16,7 @@ export function chaosAgentOf({ agentDeps, pods, config }: NodeHost): NodeAgent {
     watchPods: await pods.running(),
     members: agentDeps.members,
     dataDirectory: config.dataDir,
-    runtime: runtimeOf(config),
+    runtime: pods.runtime,
   });
   return createChaosAgent({ ...agentDeps, openPorts });
 }

@@ -1,17 +1,13 @@
 /** What the controller of NodeChaos learns from consensus and the mesh. */
 
-import { trustBundle } from '../../../encryption/key-set.ts';
 import { observeVoters } from '../../../extension/disruption/observe-voters.ts';
 import type { ReplicaHost } from '../../../extension/host.ts';
-import type { Clock } from '../../../lib/clock.ts';
 import { readAllNodes, readMembers } from '../../../membership/members.ts';
 import { readWitnesses, witnessAddresses } from '../../../membership/witness-records.ts';
 import type { NodeChaosPorts } from '../cluster/nodes/ports.ts';
 
-type Core = Pick<ReplicaHost['core'], 'consensus' | 'mesh' | 'store' | 'keyring'>;
-
-export function nodeChaosPorts(core: Core, clock: Clock): NodeChaosPorts {
-  const { store, keyring } = core;
+export function nodeChaosPorts({ core, api, shared: { clock } }: ReplicaHost): NodeChaosPorts {
+  const { store } = core;
   return {
     observeVoters: () => observeVoters(core, clock),
     members: () => [
@@ -22,7 +18,7 @@ export function nodeChaosPorts(core: Core, clock: Clock): NodeChaosPorts {
       })),
     ],
     apiServers: () => readMembers(store).map(({ api }) => api),
-    authorityPem: () => trustBundle(keyring.keys),
+    authorityPem: api.authorityPem,
   };
 }
 

@@ -1,10 +1,10 @@
 /** `POST /skein/v1/chaos/stop`, for whoever may pause every experiment of the cluster. */
 
 import { decide, refusal } from '../../../api/auth/authorizer.ts';
-import { wrongMethod } from '../../../api/http/errors.ts';
 import type { Exchange } from '../../../api/http/exchange.ts';
 import { send } from '../../../api/http/respond.ts';
 import type { ServerParts } from '../../../api/server/diagnostic-routes.ts';
+import { wrongMethod } from '../../../api/status.ts';
 import { CHAOS_KINDS, PAUSED_KINDS } from '../kinds/kinds.ts';
 import type { ChaosStopReport } from '../protocol/chaos-stop.ts';
 

@@ -1,8 +1,7 @@
 /** Explains a HelmChart by its condition, and by the objects that its release lacks. */
 
-import type { WhyExtension } from '../../../diagnostics/why/common/explainer.ts';
-import { withMissingEntries } from '../../../diagnostics/why/missing-entries.ts';
-import { healthExplainer } from '../../../diagnostics/why/own-kinds.ts';
+import type { WhyExtension } from '../../../diagnostics/why/for-features.ts';
+import { healthExplainer, withMissingEntries } from '../../../diagnostics/why/for-features.ts';
 import { RELEASE_NAME } from '../../../resources/foreign/helm-releases.ts';
 
 export const why: WhyExtension = {

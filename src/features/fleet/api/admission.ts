@@ -3,10 +3,9 @@
  */
 
 import { isWorker } from '../../../../agents/common/node-role.ts';
-import { objectsOf } from '../../../api/admission/look-up.ts';
+import { barrier, objectsOf } from '../../../api/admission/look-up.ts';
 import { type AdmissionPlugin, refuse, writing } from '../../../api/admission/types.ts';
 import { skeinVersionOf } from '../../../api/discovery/version.ts';
-import { barrier } from '../../../api/objects/freshness.ts';
 import { OVERLAYS_LEVEL } from '../../../consensus/versions.ts';
 import { HUB_KEY_SECRET } from '../../../membership/hub-key.ts';
 import { sameJson } from '../../../resources/common/equality.ts';

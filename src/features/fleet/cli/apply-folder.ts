@@ -1,8 +1,7 @@
 /** `skein fleet apply`: makes a Bundle of a folder, its settings file and the flags. */
 
 import type { Command } from 'commander';
-import { escapeControls } from '../../../cli/describe-why.ts';
-import { say, sayAside } from '../../../cli/output.ts';
+import { escapeControls, say, sayAside } from '../../../cli/output.ts';
 import { dnsLabelProblems } from '../../../resources/common/names-validation.ts';
 import { invalid, naming, parseFile } from '../folder/file-tree.ts';
 import { parseFields } from '../folder/settings-file.ts';

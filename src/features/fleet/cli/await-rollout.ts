@@ -1,8 +1,7 @@
 /** `--wait`: prints the progress of a roll-out until every site that can take part has done so. */
 
 import { setTimeout as delay } from 'node:timers/promises';
-import { escapeControls } from '../../../cli/describe-why.ts';
-import { say, sayAside } from '../../../cli/output.ts';
+import { escapeControls, say, sayAside } from '../../../cli/output.ts';
 import { messageOf, SkeinError } from '../../../lib/errors.ts';
 import { REMOVAL_HELD } from '../../../resources/common/removal.ts';
 import { WITNESS_NOT_UPGRADED } from '../../maintenance/index.ts';

@@ -1,7 +1,7 @@
 /** Lets `skein fleet apply` carry the images of the hub on whose replica it runs. */
 
 import { mayUseSocket } from '../../../cli/cluster-access.ts';
-import { listImages } from '../../../cli/image-commands.ts';
+import { listImages } from '../../../cli/list-images.ts';
 import { localNode } from '../../../cli/node-access.ts';
 import { invalid } from '../folder/file-tree.ts';
 import {

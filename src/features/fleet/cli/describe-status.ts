@@ -3,8 +3,7 @@
  * are escaped everywhere.
  */
 
-import { escapeControls } from '../../../cli/describe-why.ts';
-import { formatTable, pasteable, pasteableKubectl } from '../../../cli/output.ts';
+import { escapeControls, formatTable, pasteable, pasteableKubectl } from '../../../cli/output.ts';
 import { findCondition, isConditionTrue } from '../../../resources/common/conditions.ts';
 import { ageOf } from '../../../resources/common/human-duration.ts';
 import { matchesSelector, parseLabelSelector } from '../../../resources/common/labels.ts';

@@ -2,8 +2,7 @@
 
 import type { Command } from 'commander';
 import { siteName } from '../../../cli/cluster-access.ts';
-import { escapeControls, toJson } from '../../../cli/describe-why.ts';
-import { pasteable, sayAside, sayVerbatim } from '../../../cli/output.ts';
+import { escapeControls, pasteable, sayAside, sayVerbatim, toJson } from '../../../cli/output.ts';
 import { didYouMean } from '../../../lib/near-miss.ts';
 import { isConditionTrue } from '../../../resources/common/conditions.ts';
 import { diffBundle, type SiteGroup } from '../diff/diff-bundle.ts';

@@ -3,8 +3,7 @@
 import { isRefusal, SKEIN_GROUP } from '../../../cli/api/client.ts';
 import { connect } from '../../../cli/api/connect.ts';
 import type { KubeconfigFlags } from '../../../cli/cluster-access.ts';
-import { escapeControls, toJson } from '../../../cli/describe-why.ts';
-import { pasteable } from '../../../cli/output.ts';
+import { escapeControls, pasteable, toJson } from '../../../cli/output.ts';
 import type { SkeinError } from '../../../lib/errors.ts';
 import { matchesLabelSelector } from '../../../resources/common/labels.ts';
 import { invalid } from '../folder/file-tree.ts';

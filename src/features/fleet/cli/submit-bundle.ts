@@ -3,8 +3,7 @@
 import type { Command } from 'commander';
 import { isRefusal } from '../../../cli/api/client.ts';
 import { askToGoOn } from '../../../cli/confirm.ts';
-import { escapeControls } from '../../../cli/describe-why.ts';
-import { say, sayAside } from '../../../cli/output.ts';
+import { escapeControls, say, sayAside } from '../../../cli/output.ts';
 import { messageOf } from '../../../lib/errors.ts';
 import { invalid } from '../folder/file-tree.ts';
 import { completeSpec, selectorOf } from '../folder/settings-file.ts';

@@ -1,11 +1,8 @@
 /** What a fleet adds to the console. */
 
 import { h } from 'preact';
-import { useCan } from '../../../console/api/access.ts';
-import { collectionPath, kindOf } from '../../../console/api/discovery.ts';
-import { useRequest } from '../../../console/api/live.ts';
-import type { FeatureViews } from '../../../console/extension.ts';
-import { lazy } from '../../../console/ui/lazy.tsx';
+import type { FeatureViews } from '../../../console/kit.ts';
+import { collectionPath, kindOf, lazy, useCan, useRequest } from '../../../console/kit.ts';
 import type { Bundle } from '../kinds/bundle.ts';
 import type { Site } from '../kinds/site.ts';
 import { BundleFailures, SiteReports } from './summary.tsx';

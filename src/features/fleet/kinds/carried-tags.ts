@@ -4,8 +4,7 @@
  */
 
 import { hash } from 'node:crypto';
-import { CARRIED_TAG } from '../../../../agents/node/pods/images/peer-images.ts';
-import { platformTag } from '../../../../agents/node/pods/images/platforms.ts';
+import { CARRIED_TAG, platformTag } from '../../../../agents/node/pods/images/names.ts';
 import { parseImageName } from '../../../resources/core/pod/image-name.ts';
 import type { CarriedImage } from './artifacts.ts';
 

@@ -1,8 +1,8 @@
 /** Chooses the images that a Bundle carries, and pins them by id. */
 
 import { parseManifest } from '../../../../agents/common/manifests/documents.ts';
-import { platformTags } from '../../../../agents/node/pods/images/platforms.ts';
-import type { ImagesReport } from '../../../cli/describe-images.ts';
+import { platformTags } from '../../../../agents/node/pods/images/names.ts';
+import type { ImagesReport } from '../../../cli/list-images.ts';
 import { decodeDocument } from '../../../extension/object-api-port.ts';
 import { NODE_ARCHITECTURES } from '../../../lib/architecture.ts';
 import { systemClock } from '../../../lib/clock.ts';

@@ -1,11 +1,11 @@
 /** Keeps a replica's fleet port open while its cluster is a hub, and reports why it cannot. */
 
+import type { NodeConfig } from '../../../extension/host.ts';
 import type { Timer } from '../../../lib/clock.ts';
 import { messageOf } from '../../../lib/errors.ts';
 import { HUB_KEY, isHub } from '../../../membership/hub-key.ts';
 import { FleetPort } from '../../../mesh/fleet/fleet-port.ts';
 import { listenAddress } from '../../../settings/own-addresses.ts';
-import type { NodeConfig } from '../../../settings/settings.ts';
 import { resourcePrefixOf } from '../../../store/keys.ts';
 import type { StoreReader, StoreWatch } from '../../../store/types.ts';
 import type { Forwarder, ForwarderComponents } from './forwarder.ts';

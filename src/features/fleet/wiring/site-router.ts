@@ -2,9 +2,9 @@
 
 import type { Duplex } from 'node:stream';
 import { vouchFor } from '../../../api/auth/vouched.ts';
-import type { Listener } from '../../../api/http/listener.ts';
 import type { Channels, MeshStream } from '../../../contracts/channels.ts';
 import type { Opened, OpenSite, SiteCall, Vouched } from '../../../contracts/site-access.ts';
+import type { Listener } from '../../../extension/host.ts';
 import type { Clock } from '../../../lib/clock.ts';
 import { decode, encode } from '../../../lib/codec.ts';
 import { messageOf } from '../../../lib/errors.ts';

@@ -3,7 +3,7 @@
  * be written.
  */
 
-import { humanBytes } from '../../../cli/describe-recovery.ts';
+import { humanBytes } from '../../../cli/output.ts';
 import { sleep } from '../../../lib/async.ts';
 import { systemClock } from '../../../lib/clock.ts';
 import { SkeinError } from '../../../lib/errors.ts';

@@ -3,7 +3,7 @@
  */
 
 import { skeinVersionOf } from '../../../api/discovery/version.ts';
-import { humanBytes } from '../../../cli/describe-recovery.ts';
+import { humanBytes } from '../../../cli/output.ts';
 import { countOf, listOf } from '../../../diagnostics/why/common/refs.ts';
 import { claimsOf } from '../../../resources/common/protection.ts';
 import type {

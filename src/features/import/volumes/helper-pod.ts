@@ -1,7 +1,7 @@
 /** The life of a helper pod: its start, its heartbeats and its removal. */
 
 import { randomBytes } from 'node:crypto';
-import { escapeControls } from '../../../cli/describe-why.ts';
+import { escapeControls } from '../../../cli/output.ts';
 import { isForbidden, isNotFound } from '../../../client/errors.ts';
 import { sleep } from '../../../lib/async.ts';
 import { systemClock } from '../../../lib/clock.ts';

@@ -1,6 +1,5 @@
 /** The pods that read a claim of the old cluster, and that write one in Skein. Pure. */
 
-import { SANDBOX_IMAGE } from '../../../../agents/node/pods/common/settings.ts';
 import {
   type Amounts,
   maxAmounts,
@@ -9,6 +8,7 @@ import {
   readAmounts,
   writeAmounts,
 } from '../../../resources/common/amounts.ts';
+import { SANDBOX_IMAGE } from '../../../resources/core/pod/image-name.ts';
 import { SELECTED_NODE } from '../../../resources/core/volumes/storage.ts';
 import type {
   PersistentVolumeClaim as Claim,

@@ -1,8 +1,8 @@
 /** Chooses an image with busybox that the old cluster can run without a registry. */
 
-import { SANDBOX_IMAGE } from '../../../../agents/node/pods/common/settings.ts';
 import { skeinVersionOf } from '../../../api/discovery/version.ts';
 import { isForbidden } from '../../../client/errors.ts';
+import { SANDBOX_IMAGE } from '../../../resources/core/pod/image-name.ts';
 import type { ConfigMap, Node } from '../../../resources/generated/kinds.ts';
 import type { Cluster } from '../clusters/cluster.ts';
 

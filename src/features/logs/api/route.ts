@@ -1,13 +1,17 @@
 /** `GET /skein/v1/logs`, for whoever may get `pods/log`. */
 
-import { type Authorizer, decide, isAllowed, refusal } from '../../../api/auth/authorizer.ts';
+import {
+  type Authorizer,
+  decide,
+  isAllowed,
+  podLogAttributes,
+  refusal,
+} from '../../../api/auth/authorizer.ts';
 import { ceilingOf } from '../../../api/auth/ceiling.ts';
 import { drained } from '../../../api/http/drain.ts';
-import { wrongMethod } from '../../../api/http/errors.ts';
 import { type Exchange, observerOf } from '../../../api/http/exchange.ts';
-import { podLogAttributes } from '../../../api/server/attributes.ts';
 import type { ServePath } from '../../../api/server/diagnostic-routes.ts';
-import { badRequest, failure } from '../../../api/status.ts';
+import { badRequest, failure, wrongMethod } from '../../../api/status.ts';
 import { hasCode } from '../../../lib/errors.ts';
 import { grep } from '../lines/grep.ts';
 import { SEARCH_MS_MAX, type Search } from '../protocol/node-search.ts';

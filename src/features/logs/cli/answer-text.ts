@@ -1,6 +1,6 @@
 /** Turns the records of a search into what `skein logs` prints. Pure. */
 
-import { escapeAllButTabs, escapeControls, toJson } from '../../../cli/describe-why.ts';
+import { escapeAllButTabs, escapeControls, toJson } from '../../../cli/output.ts';
 import type {
   LogGap,
   LogSource,

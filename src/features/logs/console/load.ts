@@ -2,9 +2,7 @@
  * Requests the three parts of a timeline: lines, Events and decisions. Each may fail on its own.
  */
 
-import { hasCode, messageOf } from '../../../console/api/errors.ts';
-import { jsonLines } from '../../../console/api/lines.ts';
-import { request, send } from '../../../console/api/request.ts';
+import { hasCode, jsonLines, messageOf, request, send } from '../../../console/kit.ts';
 import type { JournalEntry } from '../../../contracts/diagnostics.ts';
 import type { SearchQuery, SearchRecord } from '../protocol/search.ts';
 import {

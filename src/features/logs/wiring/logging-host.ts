@@ -1,9 +1,9 @@
 /** What keeping and searching use of their node. */
 
 import type { ContainerLogs, LogKeeper } from '../../../../agents/node/common/container-logs.ts';
+import type { NodeConfig } from '../../../extension/host.ts';
 import type { Clock } from '../../../lib/clock.ts';
 import type { Mesh } from '../../../mesh/types.ts';
-import type { NodeConfig } from '../../../settings/settings.ts';
 import type { StoreReader } from '../../../store/types.ts';
 
 type Setting = 'keptLogsMib' | 'keptLogsHours' | 'containerLogMaxFiles' | 'diskReserveMib';

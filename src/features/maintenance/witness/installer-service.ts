@@ -1,12 +1,12 @@
 /** The root service that installs packages for a witness, whose orders it distrusts. See README.md. */
 
 import { type FileHandle, stat } from 'node:fs/promises';
-import { openEntry, pathOfOpened } from '../../../../agents/node/pods/volumes/safe-path.ts';
 import type { BlobSource } from '../../../contracts/blobs.ts';
 import { controlSocketPath, streamControl } from '../../../control/client.ts';
 import { serveControl } from '../../../control/server.ts';
 import { systemClock as clock } from '../../../lib/clock.ts';
 import { SkeinError } from '../../../lib/errors.ts';
+import { openEntry, pathOfOpened } from '../../../lib/linux/open-entry.ts';
 import { createLogger, type Logger } from '../../../lib/logger.ts';
 import { entropyRandom } from '../../../lib/random.ts';
 import { expectValid } from '../../../lib/schema.ts';

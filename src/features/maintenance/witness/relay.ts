@@ -1,7 +1,7 @@
 /** Passes the orders of all clusters to the machine's one installer. See README.md. */
 
 import { callControl } from '../../../control/client.ts';
-import type { SiteReport } from '../../../control/witness-types.ts';
+import type { SiteReport } from '../../../extension/host.ts';
 import type { Clock } from '../../../lib/clock.ts';
 import { KeyedMutex } from '../../../lib/keyed-mutex.ts';
 import { INSTALLER_SOCKET, WITNESS_DATA_DIR } from '../../../witness/service-paths.ts';

@@ -2,9 +2,8 @@
 
 import { existsSync } from 'node:fs';
 import { hostname } from 'node:os';
-import { escapeControls } from '../../../cli/describe-why.ts';
-import { say, sayAside } from '../../../cli/output.ts';
-import { PROBING_DEADLINE_MS } from '../../../cli/why-commands.ts';
+import { PROBING_DEADLINE_MS } from '../../../cli/cluster-access.ts';
+import { escapeControls, say, sayAside } from '../../../cli/output.ts';
 import type { Overview } from '../../../contracts/diagnostics.ts';
 import { callControl, controlSocketPath, readControl } from '../../../control/client.ts';
 import type { NodeStatusReport } from '../../../control/types.ts';

@@ -1,14 +1,14 @@
 /** Admission of ReplicatedVolumes, and of the StorageClasses and claims that lead to them. */
 
+import { barrier } from '../../../api/admission/look-up.ts';
 import {
   type AdmissionPlugin,
   type AdmissionRequest,
   refuse,
+  warnOnce,
   writing,
 } from '../../../api/admission/types.ts';
-import { nodeOf } from '../../../api/auth/nodes/authorizer.ts';
-import { warnOnce } from '../../../api/objects/context.ts';
-import { barrier } from '../../../api/objects/freshness.ts';
+import { nodeOf } from '../../../api/auth/authorizer.ts';
 import { invalid, subjectOf } from '../../../api/status.ts';
 import { cidrContains } from '../../../lib/ip.ts';
 import { sameMeaning } from '../../../resources/common/equality.ts';

@@ -1,7 +1,6 @@
 /** Text output of `skein volume`. It quotes the messages of nodes, which may be untrusted. */
 
-import { escapeControls } from '../../../cli/describe-why.ts';
-import { formatTable } from '../../../cli/output.ts';
+import { escapeControls, formatTable } from '../../../cli/output.ts';
 import { formatQuantity, quantityFromUnits } from '../../../resources/common/quantity.ts';
 import type { Scrub } from '../../../resources/storage/replicated/replicated-volume.ts';
 import {

@@ -6,9 +6,8 @@
 import type { Command } from 'commander';
 import { outputOption } from '../../../cli/arguments.ts';
 import { askToGoOn } from '../../../cli/confirm.ts';
-import { escapeControls, toJson } from '../../../cli/describe-why.ts';
 import { clusterCommand, nodeOf, nodeToChange } from '../../../cli/node-access.ts';
-import { formatTable, say } from '../../../cli/output.ts';
+import { escapeControls, formatTable, say, toJson } from '../../../cli/output.ts';
 import { SkeinError } from '../../../lib/errors.ts';
 import type {
   DeletedVolume,

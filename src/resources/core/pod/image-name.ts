@@ -86,3 +86,6 @@ export function nameProblem(text: string): string {
   const what = isLower ? '' : `: repository name (${repository}) must be lowercase`;
   return `invalid reference format${what}`;
 }
+
+/** The default image of sandboxes, which each node builds. */
+export const SANDBOX_IMAGE = 'skein/pause:1';

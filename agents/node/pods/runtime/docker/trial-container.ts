@@ -2,7 +2,7 @@
 
 import { randomUUID } from 'node:crypto';
 import type Docker from 'dockerode';
-import { SANDBOX_IMAGE } from '../../common/settings.ts';
+import { SANDBOX_IMAGE } from '../../../../../src/resources/core/pod/image-name.ts';
 import { dockerAt } from './docker-client.ts';
 import { dockerMessage, statusCodeOf } from './docker-errors.ts';
 import { execToEnd } from './docker-exec.ts';

@@ -3,8 +3,13 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { stringify } from 'yaml';
 import type { ApiClient } from '../../../../cli/api/client.ts';
-import { escapeControls, toJson } from '../../../../cli/describe-why.ts';
-import { pasteableKubectl, sayAside, sayVerbatim } from '../../../../cli/output.ts';
+import {
+  escapeControls,
+  pasteableKubectl,
+  sayAside,
+  sayVerbatim,
+  toJson,
+} from '../../../../cli/output.ts';
 import { KUBERNETES_YAML } from '../../../../lib/kubernetes-yaml.ts';
 import type { GameDay } from '../../kinds/game-day.ts';
 import { admitPlan } from './admit-plan.ts';

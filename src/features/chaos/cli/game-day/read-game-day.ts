@@ -2,7 +2,7 @@
 
 import { readFile } from 'node:fs/promises';
 import { buffer } from 'node:stream/consumers';
-import { escapeControls } from '../../../../cli/describe-why.ts';
+import { escapeControls } from '../../../../cli/output.ts';
 import { messageOf, SkeinError } from '../../../../lib/errors.ts';
 import { isRecord } from '../../../../lib/is-record.ts';
 import { readYaml } from '../../../../lib/read-yaml.ts';

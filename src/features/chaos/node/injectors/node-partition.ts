@@ -1,6 +1,6 @@
 /** The partition of a NodeChaos: what this node cuts, and whether that has isolated it. */
 
-import type { MeshLink } from '../../../../../agents/node/common/members.ts';
+import type { MeshLink } from '../../../../extension/host.ts';
 import type { HostPartition } from '../../faults/network/host-partition.ts';
 import { savedCounters } from '../../faults/saved-counters.ts';
 import type { Counters } from '../../kinds/injection.ts';

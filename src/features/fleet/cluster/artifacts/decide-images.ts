@@ -1,6 +1,6 @@
 /** Decides which nodes should get or lose the images that the hub carries to its sites. Pure. */
 
-import { plainName, platformTags } from '../../../../../agents/node/pods/images/platforms.ts';
+import { plainName, platformTags } from '../../../../../agents/node/pods/images/names.ts';
 import { canonicalName } from '../../../../resources/core/pod/image-name.ts';
 import type { Artifacts, CarriedImage } from '../../kinds/artifacts.ts';
 import {

@@ -1,7 +1,7 @@
 /** At a site: gets the images and packages of a revision before it is applied. */
 
 import { hash } from 'node:crypto';
-import { platformTag } from '../../../../../agents/node/pods/images/platforms.ts';
+import { platformTag } from '../../../../../agents/node/pods/images/names.ts';
 import { ARCHITECTURES } from '../../../../extension/package-architectures.ts';
 import { ARCHITECTURE } from '../../../../lib/architecture.ts';
 import { SkeinError } from '../../../../lib/errors.ts';

@@ -1,7 +1,6 @@
 /** The objects of one release in the cluster: their dry run, their apply and their health. */
 
-import { isPodReady } from '../../../../../agents/cluster/common/pods.ts';
-import { REVISION_LABEL } from '../../../../../agents/cluster/common/revisions.ts';
+import { isPodReady, REVISION_LABEL } from '../../../../../agents/cluster/common/pods.ts';
 import type { ApplyResult, Refusal } from '../../../../../agents/common/manifests/applier.ts';
 import {
   Deployment,

@@ -3,8 +3,7 @@
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { humanBytes } from '../../../../cli/describe-recovery.ts';
-import { escapeControls } from '../../../../cli/describe-why.ts';
+import { escapeControls, humanBytes } from '../../../../cli/output.ts';
 import { countOf } from '../../../../diagnostics/why/common/refs.ts';
 import { SkeinError } from '../../../../lib/errors.ts';
 import { additions, removals } from './decide-steps.ts';

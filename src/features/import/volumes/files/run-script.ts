@@ -5,7 +5,7 @@
  */
 
 import { pipeline } from 'node:stream/promises';
-import { escapeControls } from '../../../../cli/describe-why.ts';
+import { escapeControls } from '../../../../cli/output.ts';
 import { abortError } from '../../../../lib/async.ts';
 import { SkeinError } from '../../../../lib/errors.ts';
 import { startProgram } from '../../../../lib/linux/program.ts';

@@ -3,7 +3,7 @@
  * and writes them in the helper pods, since busybox cannot.
  */
 
-import { escapeControls } from '../../../../cli/describe-why.ts';
+import { escapeControls } from '../../../../cli/output.ts';
 import { shellQuote } from '../../../../lib/shell-quote.ts';
 import type { Pair } from './entries.ts';
 import { askScript, failureIn, type Volume } from './run-script.ts';

@@ -12,7 +12,6 @@ import { buffer } from 'node:stream/consumers';
 import { gzipSync } from 'node:zlib';
 import t, { type Test } from 'tap';
 import { pack } from 'tar-stream';
-import { SANDBOX_IMAGE } from '../../../../../agents/node/pods/common/settings.ts';
 import type { ImageStore } from '../../../../../agents/node/pods/images/store.ts';
 import type { PullProgress } from '../../../../../agents/node/pods/ports.ts';
 import { createContainerdImages } from '../../../../../agents/node/pods/runtime/containerd/containerd-images.ts';
@@ -21,6 +20,7 @@ import { NativeApi } from '../../../../../agents/node/pods/runtime/containerd/im
 import { writeContent } from '../../../../../agents/node/pods/runtime/containerd/images/write-content.ts';
 import { systemClock } from '../../../../../src/lib/clock.ts';
 import { runCommand } from '../../../../../src/lib/linux/command.ts';
+import { SANDBOX_IMAGE } from '../../../../../src/resources/core/pod/image-name.ts';
 import {
   PINNED_SANDBOX_IMAGE,
   startContainerd,

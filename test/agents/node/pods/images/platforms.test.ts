@@ -4,12 +4,9 @@ import { randomBytes } from 'node:crypto';
 import { Readable } from 'node:stream';
 import { buffer } from 'node:stream/consumers';
 import t from 'tap';
+import { plainName, platformTag } from '../../../../../agents/node/pods/images/names.ts';
 import { withPlatformTags } from '../../../../../agents/node/pods/images/platform-archive.ts';
-import {
-  canRun,
-  plainName,
-  platformTag,
-} from '../../../../../agents/node/pods/images/platforms.ts';
+import { canRun } from '../../../../../agents/node/pods/images/platforms.ts';
 import { canonicalName } from '../../../../../src/resources/core/pod/image-name.ts';
 import { ARCHITECTURE, layeredImage } from '../../../../support/layered-image.ts';
 import {

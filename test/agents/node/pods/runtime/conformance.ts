@@ -1,12 +1,12 @@
 /** The conformance suite of container runtimes: Docker, containerd and the one in memory alike. */
 
 import type { Test } from 'tap';
-import { SANDBOX_IMAGE } from '../../../../../agents/node/pods/common/settings.ts';
 import type {
   ContainerEvent,
   ContainerRequest,
   ContainerRuntime,
 } from '../../../../../agents/node/pods/ports.ts';
+import { SANDBOX_IMAGE } from '../../../../../src/resources/core/pod/image-name.ts';
 import { until } from '../../../../support/dockerd.ts';
 import { runSandbox, sandboxOf, scriptIn } from './requests.ts';
 

@@ -2,8 +2,8 @@
 
 import t from 'tap';
 import { LABEL } from '../../../../../agents/node/pods/common/labels.ts';
-import { SANDBOX_IMAGE } from '../../../../../agents/node/pods/common/settings.ts';
 import { ContainerdRuntime } from '../../../../../agents/node/pods/runtime/containerd/containerd-runtime.ts';
+import { SANDBOX_IMAGE } from '../../../../../src/resources/core/pod/image-name.ts';
 import { startContainerd } from '../../../../support/containerd.ts';
 import { enterOwnNetwork } from '../../../../support/unshared.ts';
 import { sandboxOf, scriptIn } from './requests.ts';

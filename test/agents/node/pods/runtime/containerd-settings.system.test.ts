@@ -4,7 +4,6 @@ import { hash } from 'node:crypto';
 import { mkdir, readdir, rm, symlink, truncate, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import t, { type Test } from 'tap';
-import { SANDBOX_IMAGE } from '../../../../../agents/node/pods/common/settings.ts';
 import { ContainerdRuntime } from '../../../../../agents/node/pods/runtime/containerd/containerd-runtime.ts';
 import { unlinkPlugins } from '../../../../../agents/node/pods/runtime/containerd/cri-network.ts';
 import { readDaemon } from '../../../../../agents/node/pods/runtime/containerd/daemon.ts';
@@ -12,6 +11,7 @@ import { NativeApi } from '../../../../../agents/node/pods/runtime/containerd/im
 import { RunnableImages } from '../../../../../agents/node/pods/runtime/containerd/images/runnable-image.ts';
 import { systemClock } from '../../../../../src/lib/clock.ts';
 import { runCommand } from '../../../../../src/lib/linux/command.ts';
+import { SANDBOX_IMAGE } from '../../../../../src/resources/core/pod/image-name.ts';
 import { type ContainerdOptions, startContainerd } from '../../../../support/containerd.ts';
 import { until } from '../../../../support/dockerd.ts';
 import { ARCHITECTURE, tarOf } from '../../../../support/layered-image.ts';

@@ -1,10 +1,10 @@
 /** The real runtimes, for suites that run against all of them. */
 
 import type { Test } from 'tap';
-import { SANDBOX_IMAGE } from '../../../../../agents/node/pods/common/settings.ts';
 import type { ContainerRequest, ContainerRuntime } from '../../../../../agents/node/pods/ports.ts';
 import { ContainerdRuntime } from '../../../../../agents/node/pods/runtime/containerd/containerd-runtime.ts';
 import { createDockerRuntime } from '../../../../../agents/node/pods/runtime/docker/docker-runtime.ts';
+import { SANDBOX_IMAGE } from '../../../../../src/resources/core/pod/image-name.ts';
 import { startContainerd } from '../../../../support/containerd.ts';
 import { startDockerd } from '../../../../support/dockerd.ts';
 import { runSandbox, scriptIn } from './requests.ts';

@@ -12,13 +12,13 @@ import {
 } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import t, { type Test } from 'tap';
-import { SANDBOX_IMAGE } from '../../../../../agents/node/pods/common/settings.ts';
 import type { ContainerRuntime } from '../../../../../agents/node/pods/ports.ts';
 import { ContainerdRuntime } from '../../../../../agents/node/pods/runtime/containerd/containerd-runtime.ts';
 import { createDockerRuntime } from '../../../../../agents/node/pods/runtime/docker/docker-runtime.ts';
 import { listLogFiles } from '../../../../../agents/node/pods/runtime/logs/log-files.ts';
 import type { LogOptions } from '../../../../../src/contracts/container-streams.ts';
 import { exists } from '../../../../../src/lib/missing-files.ts';
+import { SANDBOX_IMAGE } from '../../../../../src/resources/core/pod/image-name.ts';
 import { startContainerd, type TestContainerd } from '../../../../support/containerd.ts';
 import { startDockerd } from '../../../../support/dockerd.ts';
 import { enterOwnNetwork } from '../../../../support/unshared.ts';

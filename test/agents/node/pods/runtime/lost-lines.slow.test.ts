@@ -3,12 +3,12 @@
 import { readFile } from 'node:fs/promises';
 import { setTimeout as pause } from 'node:timers/promises';
 import t from 'tap';
-import { SANDBOX_IMAGE } from '../../../../../agents/node/pods/common/settings.ts';
 import type { ContainerRuntime } from '../../../../../agents/node/pods/ports.ts';
 import { ContainerdRuntime } from '../../../../../agents/node/pods/runtime/containerd/containerd-runtime.ts';
 import { createDockerRuntime } from '../../../../../agents/node/pods/runtime/docker/docker-runtime.ts';
 import { identify, pauseProcess } from '../../../../../src/faults/signals.ts';
 import { exists } from '../../../../../src/lib/missing-files.ts';
+import { SANDBOX_IMAGE } from '../../../../../src/resources/core/pod/image-name.ts';
 import { startContainerd } from '../../../../support/containerd.ts';
 import { startDockerd } from '../../../../support/dockerd.ts';
 import { enterOwnNetwork } from '../../../../support/unshared.ts';

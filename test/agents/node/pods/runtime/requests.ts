@@ -1,11 +1,11 @@
 /** Sandboxes and containers for the tests of any runtime. */
 
-import { SANDBOX_IMAGE } from '../../../../../agents/node/pods/common/settings.ts';
 import type {
   ContainerRequest,
   ContainerRuntime,
   SandboxRequest,
 } from '../../../../../agents/node/pods/ports.ts';
+import { SANDBOX_IMAGE } from '../../../../../src/resources/core/pod/image-name.ts';
 
 export type TestSandbox = Pick<ContainerRequest, 'sandbox' | 'sandboxId'>;
 

@@ -17,8 +17,8 @@ import {
   makeInside,
   OutsideVolume,
   openInside,
-  pathOfOpened,
 } from '../../../../../agents/node/pods/volumes/safe-path.ts';
+import { pathOfOpened } from '../../../../../src/lib/linux/open-entry.ts';
 import { startSwapper } from '../support/swapper.ts';
 import { directory, signal } from '../support/volumes.ts';
 

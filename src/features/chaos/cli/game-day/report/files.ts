@@ -2,7 +2,7 @@
 
 import { access, constants, mkdir, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { toJson } from '../../../../../cli/describe-why.ts';
+import { toJson } from '../../../../../cli/output.ts';
 import { messageOf, SkeinError } from '../../../../../lib/errors.ts';
 import { toHtml } from './html.ts';
 import { toJunit } from './junit.ts';

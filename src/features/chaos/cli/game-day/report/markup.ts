@@ -1,6 +1,6 @@
 /** Builds HTML and XML from templates. Every value is escaped, unless it is a `Markup`. Pure. */
 
-import { escapeControls } from '../../../../../cli/describe-why.ts';
+import { escapeControls } from '../../../../../cli/output.ts';
 import type { Shape } from '../../../plots/shape.ts';
 
 export class Markup {

@@ -1,7 +1,11 @@
 /** The report for a terminal. */
 
-import { escapeControls } from '../../../../../cli/describe-why.ts';
-import { formatTable, pasteable, pasteableKubectl } from '../../../../../cli/output.ts';
+import {
+  escapeControls,
+  formatTable,
+  pasteable,
+  pasteableKubectl,
+} from '../../../../../cli/output.ts';
 import type { Advice, Report } from './report.ts';
 import { causeOf, faultOf, firstBreakOf, formatSeconds, headlineOf, quotesOf } from './words.ts';
 
