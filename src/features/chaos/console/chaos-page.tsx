@@ -1,6 +1,6 @@
 /** Chaos experiments as they run, each with its effect and a button that stops it. */
 
-import type { KubeObject, Live } from '../../../console/kit.ts';
+import type { KubeObject, Live } from '../../../console/for-features.ts';
 import {
   Age,
   Badge,
@@ -19,7 +19,7 @@ import {
   toast,
   useCan,
   useList,
-} from '../../../console/kit.ts';
+} from '../../../console/for-features.ts';
 import { patch } from '../../../console/objects/actions/patches.ts';
 import { Card, PlainTable } from '../../../console/objects/common/card.tsx';
 import { useTask } from '../../../console/objects/common/task.tsx';

@@ -1,8 +1,8 @@
 /** A GameDay's plot and faults as it runs, and the runs of the same Schedule, file or workload. */
 
 import { type ComponentChild, h } from 'preact';
-import type { KubeObject } from '../../../console/kit.ts';
-import { Age, Badge, Loaded, ObjectLink, refOf, useList } from '../../../console/kit.ts';
+import type { KubeObject } from '../../../console/for-features.ts';
+import { Age, Badge, Loaded, ObjectLink, refOf, useList } from '../../../console/for-features.ts';
 import { Card, PlainTable } from '../../../console/objects/common/card.tsx';
 import type { GameDay, GameDayStatus, StepStatus } from '../kinds/game-day.ts';
 import { formatOffset, plotOf } from '../plots/game-day.ts';

@@ -1,6 +1,6 @@
 /** The last lines of the containers that ended during a GameDay, for viewers who may read logs. */
 
-import { Loaded, useCan, useRequest } from '../../../console/kit.ts';
+import { Loaded, useCan, useRequest } from '../../../console/for-features.ts';
 import { Card } from '../../../console/objects/common/card.tsx';
 import { printable } from '../../../console/streams/log-buffer.ts';
 import type { EndedReport } from '../../../contracts/last-lines.ts';

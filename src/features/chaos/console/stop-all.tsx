@@ -1,6 +1,6 @@
 /** `skein chaos stop` as a button. Unlike the stop of one experiment, it needs no quorum. */
 
-import { Button, messageOf, request, toast, useCan } from '../../../console/kit.ts';
+import { Button, messageOf, request, toast, useCan } from '../../../console/for-features.ts';
 import { useTask } from '../../../console/objects/common/task.tsx';
 import type { ChaosStopReport } from '../protocol/chaos-stop.ts';
 

@@ -1,7 +1,7 @@
 /** What chaos adds to the console. */
 
-import type { FeatureViews } from '../../../console/kit.ts';
-import { lazy } from '../../../console/kit.ts';
+import type { FeatureViews } from '../../../console/for-features.ts';
+import { lazy } from '../../../console/for-features.ts';
 import { valueAt } from '../../../console/objects/common/values.ts';
 
 export const views: FeatureViews = {

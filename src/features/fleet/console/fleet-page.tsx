@@ -4,8 +4,8 @@
  */
 
 import { useMemo } from 'preact/hooks';
-import { Command, Empty, Loaded, Page, useParam } from '../../../console/kit.ts';
-import type { Row } from '../../../console/tables/index.ts';
+import { Command, Empty, Loaded, Page, useParam } from '../../../console/for-features.ts';
+import type { Row } from '../../../console/tables/for-features.ts';
 import {
   Filters,
   Grid,
@@ -13,7 +13,7 @@ import {
   type TableData,
   useTable,
   useView,
-} from '../../../console/tables/index.ts';
+} from '../../../console/tables/for-features.ts';
 import { Tabs } from '../../../console/ui/tabs.tsx';
 import './fleet.css';
 

@@ -1,6 +1,6 @@
 /** What a Site has reported, and where a Bundle has failed. */
 
-import { Age, Badge, ObjectLink, StatusBadge } from '../../../console/kit.ts';
+import { Age, Badge, ObjectLink, StatusBadge } from '../../../console/for-features.ts';
 import { Card, PlainTable } from '../../../console/objects/common/card.tsx';
 import type { Bundle } from '../kinds/bundle.ts';
 import type { Site } from '../kinds/site.ts';

@@ -1,8 +1,8 @@
 /** What a fleet adds to the console. */
 
 import { h } from 'preact';
-import type { FeatureViews } from '../../../console/kit.ts';
-import { collectionPath, kindOf, lazy, useCan, useRequest } from '../../../console/kit.ts';
+import type { FeatureViews } from '../../../console/for-features.ts';
+import { collectionPath, kindOf, lazy, useCan, useRequest } from '../../../console/for-features.ts';
 import type { Bundle } from '../kinds/bundle.ts';
 import type { Site } from '../kinds/site.ts';
 import { BundleFailures, SiteReports } from './summary.tsx';

@@ -2,19 +2,15 @@
 
 import {
   architectureOf,
-  packArchive,
-  readSmall,
-} from '../../../../agents/node/pods/images/archive.ts';
-import {
+  comparedImages,
   LOAD_DEADLINE_MS,
   type PeerImages,
   type PeerImagesDeps,
-} from '../../../../agents/node/pods/images/peer-images.ts';
-import {
-  comparedImages,
+  packArchive,
   presentLayers,
-} from '../../../../agents/node/pods/images/present-layers.ts';
-import { Transfer } from '../../../../agents/node/pods/images/transfer.ts';
+  readSmall,
+  Transfer,
+} from '../../../../agents/node/pods/images/for-features.ts';
 import type { BlobRequest, OpenBlob } from '../../../contracts/blobs.ts';
 import { withDeadline } from '../../../lib/async.ts';
 import { SkeinError } from '../../../lib/errors.ts';

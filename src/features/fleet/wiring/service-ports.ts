@@ -1,8 +1,11 @@
 /** Evaluates NetworkPolicies for the exporter of Services, as the policy agent does. */
 
-import { nodeAliases, podEndpoint } from '../../../../agents/node/policy/endpoint.ts';
-import { parsePolicy } from '../../../../agents/node/policy/policy.ts';
-import { decideConnection } from '../../../../agents/node/policy/verdict.ts';
+import {
+  decideConnection,
+  nodeAliases,
+  parsePolicy,
+  podEndpoint,
+} from '../../../../agents/node/policy/for-features.ts';
 import { cidrAddress, familyOf, ofFamily } from '../../../lib/ip.ts';
 import type { ServicePorts } from '../cluster/services/ports.ts';
 

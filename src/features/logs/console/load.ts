@@ -2,7 +2,7 @@
  * Requests the three parts of a timeline: lines, Events and decisions. Each may fail on its own.
  */
 
-import { hasCode, jsonLines, messageOf, request, send } from '../../../console/kit.ts';
+import { hasCode, jsonLines, messageOf, request, send } from '../../../console/for-features.ts';
 import type { JournalEntry } from '../../../contracts/diagnostics.ts';
 import type { SearchQuery, SearchRecord } from '../protocol/search.ts';
 import {

@@ -1,7 +1,7 @@
 /** The rows of a timeline, scrolled to the newest. */
 
 import type { ComponentChild } from 'preact';
-import { hrefWith, Icon, ObjectLink } from '../../../console/kit.ts';
+import { hrefWith, Icon, ObjectLink } from '../../../console/for-features.ts';
 import { Decision } from '../../../console/overview/timeline.tsx';
 import { printable } from '../../../console/streams/log-buffer.ts';
 import type { LogSource } from '../protocol/search.ts';

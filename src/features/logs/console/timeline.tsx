@@ -5,7 +5,7 @@
 
 import type { ComponentChildren } from 'preact';
 import { useEffect, useMemo, useState } from 'preact/hooks';
-import type { ObjectRef } from '../../../console/kit.ts';
+import type { ObjectRef } from '../../../console/for-features.ts';
 import {
   Button,
   namespace as chosenNamespace,
@@ -15,7 +15,7 @@ import {
   navigate,
   Page,
   useParam,
-} from '../../../console/kit.ts';
+} from '../../../console/for-features.ts';
 import { SelectField, TextField } from '../../../console/ui/fields.tsx';
 import type { SearchKind } from '../protocol/search.ts';
 import { KINDS, type Subject } from './kinds.ts';

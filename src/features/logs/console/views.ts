@@ -1,7 +1,7 @@
 /** What kept logs add to the console. */
 
-import type { FeatureViews } from '../../../console/kit.ts';
-import { lazy } from '../../../console/kit.ts';
+import type { FeatureViews } from '../../../console/for-features.ts';
+import { lazy } from '../../../console/for-features.ts';
 import { KINDS } from './kinds.ts';
 
 const load = () => import('./timeline.tsx');

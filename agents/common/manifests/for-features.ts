@@ -1,0 +1,15 @@
+/**
+ * What the controllers of features use of the deployment engine. A replica loads all of these files
+ * anyway. Commands and declarations of kinds must import only types from here.
+ */
+
+export type { Located } from './applications.ts';
+export { Applier, type ApplyResult, type Refusal } from './applier.ts';
+export { DRIFT_DELAY_MS, DriftWatch } from './drift-watch.ts';
+export type { ObjectApi, ObjectName, Writer } from './object-api.ts';
+export { type ApplierComponents, targetOf } from './object-writer.ts';
+export { Owner } from './ownership.ts';
+export { PRUNE_DELAY_MS, PruneDelay } from './prune-delay.ts';
+export { writersOf } from './source-rights.ts';
+export { type SourceChange, watchSources } from './source-watch.ts';
+export { sourcesIn, stampOf } from './sources.ts';
