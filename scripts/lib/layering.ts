@@ -6,6 +6,8 @@
  * - an import of a controller or node agent by another one, or by their common code;
  * - an import between agents/cluster/ and agents/node/, or of either by agents/common/;
  * - an import of a feature by the core, except that the entry point imports the list of features;
+ * - an import by a feature of a core file that is not in its folder's public.json, or an entry
+ *   there that does not exist or that no feature imports (surfaces.ts);
  * - an import of one feature by another, unless the importer lists it in `needs` and imports its
  *   index.ts;
  * - an import of a container runtime's adapter, or of dockerode, from outside the runtimes' folder,
@@ -19,6 +21,13 @@
 
 import { readdir, readFile } from 'node:fs/promises';
 import { dirname, join, relative, resolve } from 'node:path';
+import {
+  type CoreImport,
+  readSurfaces,
+  staleEntries,
+  type Violation,
+  whyPrivate,
+} from './surfaces.ts';
 import { OUTBOUND, OWN_CONNECTIONS, ownConnectionIn } from './ways-out.ts';
 
 /** Each layer with the layers it may import, besides itself. */
@@ -282,8 +291,6 @@ const RAW_REQUEST = /\b\w*[mM]esh\s*\.(?:serve|request)\(/;
 const IMPORT =
   /^\s*(?:import|export)\b[^'"]*?from\s*['"]([^'"]+)['"]|import\(\s*['"]([^'"]+)['"]\s*\)|^\s*import\s+['"]([^'"]+)['"]/gm;
 
-export type Violation = { readonly file: string; readonly imports: string; readonly why: string };
-
 /** The layer of a path relative to the repository, or undefined for a part that may import everything. */
 function layerOf(path: string): string | undefined {
   const layer = Object.keys(MAY_IMPORT).find((name) => path.startsWith(`${name}/`));
@@ -475,6 +482,8 @@ export function importsIn(text: string): { specifier: string; statement: string 
 export async function findViolations(root: string): Promise<Violation[]> {
   const violations: Violation[] = [];
   const imports: Import[] = [];
+  const surfaces = await readSurfaces(root);
+  const coreImports: CoreImport[] = [];
   for (const folder of ['raft', 'src', 'agents']) {
     for await (const file of sources(root, folder)) {
       const text = await readFile(join(root, file), 'utf8');
@@ -496,7 +505,11 @@ export async function findViolations(root: string): Promise<Violation[]> {
         // point is logically above the features, although they may import its folder, src/cli/.
         if (target !== FEATURE_LIST) imports.push({ file, target });
         const needs = isAcross && featureOf(target) ? await needsOf(root, file) : [];
-        const why = whyForbidden(file, target, needs) ?? whyOnlyTypes(file, target, statement);
+        let why = whyForbidden(file, target, needs) ?? whyOnlyTypes(file, target, statement);
+        if (!why && featureOf(file) && !featureOf(target)) {
+          coreImports.push({ target, statement });
+          why = whyPrivate(surfaces, { target, statement });
+        }
         if (why) violations.push({ file, imports: target, why });
       }
     }
@@ -507,7 +520,8 @@ export async function findViolations(root: string): Promise<Violation[]> {
     imports: target,
     why,
   }));
-  return [...violations, ...cycle, ...unusedPermissions(imports)];
+  const stale = await staleEntries(root, surfaces, coreImports);
+  return [...violations, ...cycle, ...unusedPermissions(imports), ...stale];
 }
 
 function unusedPermissions(imports: readonly Import[]): Violation[] {

@@ -1,10 +1,11 @@
 import { mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
-import t from 'tap';
+import t, { type Test } from 'tap';
 import {
   cycleIn,
   findViolations,
+  importsIn,
   MAY_IMPORT,
   ownApiCallIn,
   rawRequestIn,
@@ -12,6 +13,7 @@ import {
   whyForbidden,
   whyPackageForbidden,
 } from '../../scripts/lib/layering.ts';
+import { readSurfaces, whyPrivate } from '../../scripts/lib/surfaces.ts';
 
 t.test('layering: imports go up the list, never down', async (t) => {
   t.equal(whyForbidden('src/store/state.ts', 'src/consensus/types.ts'), undefined);
@@ -113,8 +115,6 @@ t.test('layering: folders do not import each other in cycles', async (t) => {
 t.test(
   'layering: cycles of types, misplaced packages and unused permissions are found',
   async (t) => {
-    const root = await mkdtemp(join(tmpdir(), 'skein-layering-'));
-    t.teardown(() => rm(root, { recursive: true }));
     const files = {
       'src/lib/a.ts': "import type { B } from './b.ts';",
       'src/store/c.ts': "import type { D } from './deep/d.ts';",
@@ -127,10 +127,7 @@ t.test(
       'src/console/j.tsx': "import type { A } from '../contracts/a.ts';",
       'src/console/k.ts': "import { join } from 'node:path';",
     };
-    for (const [file, text] of Object.entries(files)) {
-      await mkdir(dirname(join(root, file)), { recursive: true });
-      await writeFile(join(root, file), text);
-    }
+    const root = await repositoryOf(t, files);
     const found = (await findViolations(root)).map(({ file }) => file);
     t.same(found.filter((file) => file in files).sort(), [
       'raft/h.ts',
@@ -209,3 +206,94 @@ t.test('layering: only the outbound client and the listed files open connections
     t.match(wayOutIn('src/control/client.ts', code), { why: 'unused' });
   }
 });
+
+t.test('layering: a feature imports only the public surface of a core folder', async (t) => {
+  const membership = (file: string) => `'../../membership/${file}'`;
+  const cases: readonly (readonly [code: string, why?: string])[] = [
+    [`import { anything } from ${membership('open.ts')};`],
+    [`await import(${membership('open.ts')});`],
+    [`import { a } from ${membership('library/a.ts')};`],
+    [`import {\n  read as get,\n  type Record,\n} from ${membership('members.ts')};`],
+    [`import { a } from ${membership('join.ts')};`, 'not in src/membership/public.json'],
+    [`import type { A } from ${membership('join.ts')};`, 'not in src/membership/public.json'],
+    [`await import(${membership('join.ts')});`, 'not in src/membership/public.json'],
+    [`import { a } from ${membership('library/deep/a.ts')};`, 'not in src/membership/public.json'],
+    ["import { a } from '../../../agents/node/dns/a.ts';", 'not in agents/node/public.json'],
+    [`import { read, write } from ${membership('members.ts')};`, 'of this file, not write'],
+    [`export { write as read } from ${membership('members.ts')};`, 'of this file, not write'],
+    [`import * as members from ${membership('members.ts')};`, 'import by name'],
+    [`await import(${membership('members.ts')});`, 'import by name'],
+  ];
+  const fileOf = (index: number) => `src/features/alerts/case-${index}.ts`;
+  const root = await repositoryOf(t, {
+    'src/membership/public.json': JSON.stringify({
+      'open.ts': 'everything in this file',
+      'library/*': 'a library',
+      'members.ts': { offers: 'reads records', only: ['read', 'Record'] },
+    }),
+    'src/node/node.ts': "import { a } from '../membership/join.ts';",
+    ...Object.fromEntries(cases.map(([code], index) => [fileOf(index), code])),
+  });
+  const violations = await findViolations(root);
+  const whyOf = (path: string) => violations.find(({ file }) => file === path)?.why;
+  for (const [index, [code, why]] of cases.entries()) {
+    if (why === undefined) t.equal(whyOf(fileOf(index)), undefined, code);
+    else t.match(whyOf(fileOf(index)), why, code);
+  }
+  t.equal(whyOf('src/node/node.ts'), undefined, 'the surfaces do not bind the core');
+});
+
+t.test('layering: a surface lists only what exists and what a feature imports', async (t) => {
+  const surface = 'src/store/public.json';
+  const root = await repositoryOf(t, {
+    [surface]: JSON.stringify({
+      'keys.ts': { offers: 'keys', only: ['objectKey', 'parseKey'] },
+      'state.ts': 'only the core imports this',
+      'gone.ts': 'a file that was renamed',
+      'gone/*': 'a folder that was renamed',
+    }),
+    'src/store/keys.ts': '',
+    'src/store/state.ts': '',
+    'src/api/a.ts': "import { a } from '../store/state.ts';",
+    'src/features/alerts/a.ts': "import { objectKey } from '../../store/keys.ts';",
+  });
+  const stale = (await findViolations(root)).filter(({ file }) => file === surface);
+  t.strictSame(
+    stale.map(({ imports, why }) => `${imports}: ${why.split(':')[0]}`),
+    [
+      'keys.ts: no feature imports parseKey',
+      'state.ts: no feature imports this',
+      'gone.ts: this does not exist',
+      'gone/*: this does not exist',
+    ],
+  );
+  await writeFile(join(root, surface), JSON.stringify({ 'keys.ts': '' }));
+  await t.rejects(findViolations(root), /src\/store\/public\.json: .*say what the entry offers/);
+});
+
+t.test('layering: the example feature of the manual keeps to the surfaces', async (t) => {
+  const root = join(import.meta.dirname, '../..');
+  const page = await readFile(join(root, 'docs/dev/extending.md'), 'utf8');
+  const blocks = page.matchAll(/^```ts\n\/\/ (src\/features\/\S+)\n(.*?)^```$/gms);
+  const imports = [...blocks]
+    .flatMap(([, file = '', text = '']) =>
+      importsIn(text)
+        .filter(({ specifier }) => specifier.startsWith('.'))
+        .map(({ specifier, statement }) => ({ target: join(dirname(file), specifier), statement })),
+    )
+    .filter(({ target }) => !target.startsWith('src/features/'));
+  t.ok(imports.length > 0, 'the page has an example');
+  const surfaces = await readSurfaces(root);
+  for (const one of imports) t.equal(whyPrivate(surfaces, one), undefined, one.target);
+});
+
+/** Writes `files` into a directory that is removed after the test, and returns the directory. */
+async function repositoryOf(t: Test, files: Readonly<Record<string, string>>): Promise<string> {
+  const root = await mkdtemp(join(tmpdir(), 'skein-layering-'));
+  t.teardown(() => rm(root, { recursive: true }));
+  for (const [file, text] of Object.entries(files)) {
+    await mkdir(dirname(join(root, file)), { recursive: true });
+    await writeFile(join(root, file), text);
+  }
+  return root;
+}
