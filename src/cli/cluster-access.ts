@@ -20,6 +20,12 @@ type SiteFlags = KubeconfigFlags & { readonly site?: string };
 /** Loaded on demand, since a command that asks the control socket starts no other program. */
 const loadKubectl = () => import('./api/kubectl.ts');
 
+/**
+ * The deadline of a question that waits for probes. For the overview, the node's own deadline is
+ * slightly shorter.
+ */
+export const PROBING_DEADLINE_MS = 65_000;
+
 /** Adds `--kubeconfig` and `--context` to a command of `localCommand`. */
 export function withKubeconfig(command: Command): Command {
   return command
@@ -143,9 +149,3 @@ function urlOf(site: string | undefined, path: string, query: Query): string {
   // With --site it leaves them out of other kubectl commands, since those flags select the hub.
   return sitePath(checkSiteName(site, 'at the hub, kubectl get sites lists them')) + url;
 }
-
-/**
- * The deadline of a question that waits for probes. For the overview, the node's own deadline is
- * slightly shorter.
- */
-export const PROBING_DEADLINE_MS = 65_000;

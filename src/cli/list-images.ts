@@ -2,13 +2,6 @@
 
 import type { NodeAccess } from './node-access.ts';
 
-/** Includes the time for nodes that do not answer. */
-const LIST_DEADLINE_MS = 20_000;
-
-/** The images of all nodes. */
-export const listImages = (node: NodeAccess): Promise<ImagesReport> =>
-  node.ask({ method: 'GET', path: '/images', deadlineMs: LIST_DEADLINE_MS });
-
 export type ImagesReport = {
   readonly nodes: readonly (
     | {
@@ -24,3 +17,10 @@ export type ImagesReport = {
     | { readonly node: string; readonly error: string }
   )[];
 };
+
+/** Includes the time for nodes that do not answer. */
+const LIST_DEADLINE_MS = 20_000;
+
+/** The images of all nodes. */
+export const listImages = (node: NodeAccess): Promise<ImagesReport> =>
+  node.ask({ method: 'GET', path: '/images', deadlineMs: LIST_DEADLINE_MS });

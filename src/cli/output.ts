@@ -1,6 +1,6 @@
 /**
- * Output of commands: plain text tables like those of kubectl, and secrets (kubeconfigs, tokens,
- * keys).
+ * Output of commands: plain text tables like those of kubectl, secrets (kubeconfigs, tokens, keys),
+ * and untrusted text, whose control characters are escaped.
  */
 
 import { fchmodSync, fstatSync } from 'node:fs';
@@ -12,6 +12,9 @@ export type Rewriters = Readonly<Record<'skein' | 'kubectl', (text: string) => s
 
 const STANDARD_OUTPUT = 1;
 const FOR_OTHERS = 0o077;
+
+/** Control characters, line separators, and the marks that reorder text. */
+const UNPRINTABLE = /[\p{Cc}\p{Bidi_Control}\u2028\u2029]/gu;
 
 let rewriters: Rewriters | undefined;
 
@@ -100,9 +103,6 @@ export function isUnderSudo(): boolean {
   return /^\S*\bskein /.test(process.env['SUDO_COMMAND'] ?? '');
 }
 
-/** Control characters, line separators, and the marks that reorder text. */
-const UNPRINTABLE = /[\p{Cc}\p{Bidi_Control}\u2028\u2029]/gu;
-
 /** Escapes control characters, so that untrusted text is safe to print to a terminal. */
 export function escapeControls(text: string): string {
   return text.replace(
@@ -129,6 +129,7 @@ export function describeObject({ kind, namespace, name }: ObjectRef): string {
   return `${kind} ${namespace ? `${namespace}/` : ''}${name}`;
 }
 
+/** `1 byte`, `2 bytes`. */
 export const plural = (count: number, one: string, many = `${one}s`): string =>
   `${count} ${count === 1 ? one : many}`;
 

@@ -40,3 +40,9 @@ t.test('configuration: saved flags win over variables and the file; comments sta
   t.equal(saved, '# mine\nzone: c\nreads: lease\napiPort: "443"\n');
   t.equal(withGivenSettings(Buffer.from('apiPort:   443'), { apiPort: '443' }, {}), undefined);
 });
+
+t.test('build: the program that undoes a fault keeps the path that leases record', async (t) => {
+  const source = "new URL('./undo.ts', import.meta.url)";
+  const { text } = rewriteReferences('src/features/chaos/faults/node/start.ts', source);
+  t.match(text, "'./faults-node-undo.js'");
+});

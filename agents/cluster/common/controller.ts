@@ -64,6 +64,9 @@ type Ended = { readonly kind: 'ended' };
  */
 export const CLUSTER_FENCE = 'cluster-agents';
 
+/** The rule of an account that records events. */
+export const EVENTS = 'create,patch,update core,events.k8s.io events';
+
 /** Declares a controller that receives no messages; it runs `run` in each term of leadership. */
 export function controller(
   deps: ControllerDeps,
@@ -128,6 +131,3 @@ function rethrowUnlessEnded(signal: AbortSignal): (error: unknown) => undefined 
     return undefined;
   };
 }
-
-/** The rule of an account that records events. */
-export const EVENTS = 'create,patch,update core,events.k8s.io events';

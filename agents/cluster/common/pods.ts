@@ -8,6 +8,9 @@ import type { KubeObject, OwnerReference } from '../../../src/resources/types.ts
 import type { Pod, PodTemplateSpec } from '../../common/kinds.ts';
 import { sinceMs } from '../../common/times.ts';
 
+/** Label with the name of the revision, on pods and revisions. */
+export const REVISION_LABEL = 'controller-revision-hash';
+
 /** True when the pod's Ready condition is True. */
 export function isPodReady(pod: Pod): boolean {
   return findCondition(pod, 'Ready')?.status === 'True';
@@ -93,6 +96,3 @@ export function podFromTemplate(
     spec: structuredClone(template.spec),
   };
 }
-
-/** Label with the name of the revision, on pods and revisions. */
-export const REVISION_LABEL = 'controller-revision-hash';

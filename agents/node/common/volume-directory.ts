@@ -1,4 +1,4 @@
-/** Finds the files and the mounts of this node's volumes. */
+/** Finds the mounts of this node's volumes. */
 
 import { realpath } from 'node:fs/promises';
 import { join, relative } from 'node:path';

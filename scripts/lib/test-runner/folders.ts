@@ -141,6 +141,11 @@ export const FOLDERS: Readonly<Record<string, readonly string[]>> = {
   ),
   'src/features/certificates/': labs('tls-certificates'),
   'src/features/chaos/': [...labs('chaos-', 'disruption'), 'test/features/chaos/'],
+  'src/features/chaos/faults/': [
+    ...labs('chaos-', 'mixed-runtimes'),
+    'test/features/chaos/',
+    'test/machine/',
+  ],
   'src/features/charts/': labs('chart-folder', 'unattended', 'upgrade-deployments'),
   'src/features/fleet/': [
     ...labs(
@@ -169,6 +174,11 @@ export const FOLDERS: Readonly<Record<string, readonly string[]>> = {
     ...labs('release', 'rpm-guard'),
     'test/features/maintenance/',
     'test/machine/unattended',
+  ],
+  'src/features/maintenance/packages/': [
+    ...INSTALLED,
+    ...labs('rollout', 'fleet-upgrade', 'rpm-guard', 'unattended'),
+    'test/features/maintenance/',
   ],
   'src/features/support/': labs('support-bundle'),
   'src/features/volumes/': [...VOLUMES, 'test/features/volumes/'],

@@ -32,6 +32,8 @@ export type Attributes = {
   | { readonly path: string; readonly resource?: never }
 );
 
+export type ResourceAttributes = Extract<Attributes, { resource: string }>;
+
 export type Decision = {
   readonly allowed: boolean;
   /** The reason, for reviews and 403 messages; may be empty. */
@@ -92,6 +94,8 @@ export interface Authorizer {
  * Groups of administrators and the cluster's own controllers. They are authorized in every mode.
  */
 const PRIVILEGED_GROUPS: readonly string[] = ['system:masters', 'system:skein'];
+
+const NODE_USER_PREFIX = 'system:node:';
 
 /** True for members of a privileged group, who are always authorized. */
 export function isPrivileged(user: Pick<UserInfo, 'groups'>): boolean {
@@ -182,10 +186,6 @@ export function podLogAttributes(
 ): Omit<ResourceAttributes, 'user'> {
   return { verb: 'get', group: '', resource: 'pods', subresource: 'log', namespace, name };
 }
-
-export type ResourceAttributes = Extract<Attributes, { resource: string }>;
-
-const NODE_USER_PREFIX = 'system:node:';
 
 /** The node name of `user`; undefined if it is not a node. */
 export function nodeOf({ name, groups }: UserInfo): string | undefined {

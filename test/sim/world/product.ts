@@ -125,6 +125,7 @@ const SHIMS: readonly {
   { of: 'node:crypto', under: 'src/api/', by: '../agents/shims/crypto.ts' },
   { of: 'node:fs/promises', under: 'agents/node/pods/', by: '../agents/shims/files.ts' },
   { of: 'node:fs/promises', under: 'src/lib/decode-text.ts', by: '../agents/shims/files.ts' },
+  { of: 'node:fs/promises', under: 'src/lib/linux/open-entry.ts', by: '../agents/shims/files.ts' },
   { of: 'node:os', under: 'agents/node/pods/', by: '../agents/shims/os.ts' },
   { of: 'node:os', under: 'src/membership/', by: '../agents/shims/os.ts' },
   { of: 'node:os', under: 'src/settings/', by: '../agents/shims/os.ts' },

@@ -10,6 +10,9 @@ export const TLS_ACME_ANNOTATION = 'kubernetes.io/tls-acme';
 /** Asks the issuer that it names. */
 export const ISSUER_ANNOTATION = 'skein.io/certificate-issuer';
 
+/** ACME servers connect to no other port. */
+export const CHALLENGE_PORT = 80;
+
 /** The name of the issuer that an Ingress, Gateway or ListenerSet asks for its certificates. */
 export function issuerAskedBy({ metadata: { annotations = {} } }: KubeObject): string | undefined {
   return (
@@ -17,6 +20,3 @@ export function issuerAskedBy({ metadata: { annotations = {} } }: KubeObject): s
     (annotations[TLS_ACME_ANNOTATION] === 'true' ? 'default' : undefined)
   );
 }
-
-/** ACME servers connect to no other port. */
-export const CHALLENGE_PORT = 80;

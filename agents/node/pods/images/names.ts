@@ -4,6 +4,11 @@ import { NODE_ARCHITECTURES } from '../../../../src/lib/architecture.ts';
 import { DIGEST_TAG } from '../../../../src/resources/core/pod/image-name.ts';
 import type { Pod } from '../../../common/kinds.ts';
 
+/** The tag of an image that a Bundle carries: a prefix, the image's id, and perhaps its own tag. */
+export const CARRIED_TAG = /:(hub|fleet)-[0-9a-f]{64}(?:-[\w.-]+)?$/;
+const PLATFORM_SUFFIX = new RegExp(`--linux-(?:${NODE_ARCHITECTURES.join('|')})$`);
+const TAG_LENGTH_MAX = 128;
+
 /**
  * The tag that stands for a name with a digest: `app@sha256:12..` is `app:sha256-12..`. Docker notes digests
  * only when it pulls; an image that came from another node carries its digest in this way.
@@ -47,13 +52,6 @@ function runBy({ spec }: Pod): string[] {
 function mountedBy({ spec }: Pod): string[] {
   return (spec.volumes ?? []).flatMap(({ image }) => image?.reference ?? []);
 }
-
-/** The tag of an image that a Bundle carries: a prefix, the image's id, and perhaps its own tag. */
-export const CARRIED_TAG = /:(hub|fleet)-[0-9a-f]{64}(?:-[\w.-]+)?$/;
-
-const PLATFORM_SUFFIX = new RegExp(`--linux-(?:${NODE_ARCHITECTURES.join('|')})$`);
-
-const TAG_LENGTH_MAX = 128;
 
 /**
  * The name of an image for the nodes of one architecture: `app:1--linux-arm64` for `app:1`. Undefined

@@ -1,4 +1,4 @@
-/** Which images this machine can run, and the names of those that it holds for other machines. */
+/** Which images this machine can run. */
 
 import { readdir, readFile } from 'node:fs/promises';
 import { ARCHITECTURE } from '../../../../src/lib/architecture.ts';

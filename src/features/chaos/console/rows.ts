@@ -39,6 +39,13 @@ export const EXPERIMENT_KINDS = [
   ofSkein('NodeChaos'),
 ];
 
+/** The tones of the verdicts of chaos objects, and of the steps of a GameDay that have ended. */
+export const VERDICT_TONES: Readonly<Record<string, Tone>> = {
+  Passed: 'ok',
+  Failed: 'error',
+  Inconclusive: 'warning',
+};
+
 /**
  * Returns active rows first, and then sorts newest first. In `objects`, an owner must come before
  * the objects that it owns.
@@ -155,10 +162,3 @@ function active(state: string, message: string | undefined): Omit<Row, 'object'>
 function over(state: string, message: string | undefined): Omit<Row, 'object'> {
   return { state, message, tone: 'neutral', isActive: false };
 }
-
-/** The tones of the verdicts of chaos objects, and of the steps of a GameDay that have ended. */
-export const VERDICT_TONES: Readonly<Record<string, Tone>> = {
-  Passed: 'ok',
-  Failed: 'error',
-  Inconclusive: 'warning',
-};

@@ -24,6 +24,9 @@ const IDENTIFIER = /^[0-9a-f]{64}$/;
 /** The maximum length of the repository path, not counting registry, tag and digest. */
 const REPOSITORY_LENGTH_MAX = 255;
 
+/** The default image of sandboxes, which each node builds. */
+export const SANDBOX_IMAGE = 'skein/pause:1';
+
 /** Parses an image reference; undefined if it is malformed. */
 export function parseImageName(text: string): ImageName | undefined {
   if (IDENTIFIER.test(text)) return undefined;
@@ -86,6 +89,3 @@ export function nameProblem(text: string): string {
   const what = isLower ? '' : `: repository name (${repository}) must be lowercase`;
   return `invalid reference format${what}`;
 }
-
-/** The default image of sandboxes, which each node builds. */
-export const SANDBOX_IMAGE = 'skein/pause:1';

@@ -1,5 +1,5 @@
 /**
- * Injects NodeChaos. It translates the spec into a fault of src/faults/node, which a helper
+ * Injects NodeChaos. It translates the spec into a fault of ../../faults/node, which a helper
  * process, the stand-in, carries out.
  */
 
