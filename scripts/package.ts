@@ -9,12 +9,16 @@ import {
   signPackage,
 } from '../src/features/maintenance/packages/package-signature.ts';
 import { messageOf } from '../src/lib/errors.ts';
+import { VERSION } from '../src/lib/version.ts';
 import { buildKind, KINDS, type Kind } from './lib/package/build-package.ts';
+import { buildManual } from './lib/release/manual/build-manual.ts';
 
+type Target = Kind | 'manual';
 type Options = { readonly out: string; readonly signKey?: string; readonly signOnly?: string[] };
 
 /**
- * The rpms are not built by default, because they also need rpmbuild and access to Debian's mirror.
+ * The rpms and the manual's site are not built by default, because they need access to Debian's
+ * mirror. The rpms also need rpmbuild.
  */
 const DEFAULT_KINDS = ['npm', 'amd64', 'arm64'];
 const root = join(import.meta.dirname, '..');
@@ -22,8 +26,11 @@ const root = join(import.meta.dirname, '..');
 await new Command('scripts/package')
   .description('Builds packages. Their date is that of the last commit, or SOURCE_DATE_EPOCH.')
   .addArgument(
-    new Argument('[kinds...]', 'amd64 and arm64 are Debian packages, x86_64 and aarch64 are rpms')
-      .choices(KINDS)
+    new Argument(
+      '[kinds...]',
+      'amd64 and arm64 are Debian packages, x86_64 and aarch64 are rpms, manual is a static site',
+    )
+      .choices([...KINDS, 'manual'])
       .default(DEFAULT_KINDS),
   )
   .option('--out <folder>', 'where to put them', join(root, 'packages'))
@@ -32,7 +39,7 @@ await new Command('scripts/package')
     'sign the Debian packages and rpms with this Ed25519 private key (PEM)',
   )
   .option('--sign-only <package...>', 'build nothing, and sign these packages in place')
-  .action(async (kinds: Kind[], options: Options, command: Command) => {
+  .action(async (kinds: Target[], options: Options, command: Command) => {
     const { signKey, signOnly } = options;
     if (signOnly && signKey === undefined) command.error('--sign-only needs --sign-key');
     const key =
@@ -49,7 +56,8 @@ await new Command('scripts/package')
   })
   .parseAsync();
 
-async function* build(kinds: Kind[], out: string): AsyncGenerator<string> {
+async function* build(kinds: Target[], out: string): AsyncGenerator<string> {
   await mkdir(out, { recursive: true });
-  for (const kind of kinds) yield buildKind(root, out, kind);
+  for (const kind of kinds)
+    yield kind === 'manual' ? buildManual(root, out, VERSION) : buildKind(root, out, kind);
 }

@@ -73,10 +73,13 @@ await test('release: a second one keeps the first, and none changes', async (t) 
   const key = await readFile(`${site.folder}/skein.pub`, 'utf8');
   for (const name of [debOf(VERSION), rpmOf(VERSION)])
     await t.resolves(verifyPackage(`${site.folder}/releases/${VERSION}/${name}`, [key]), name);
+  t.match(before, `skein-manual-${VERSION}.tar.gz: OK`);
+  t.notMatch(await site.shell(`ls site/releases/${NEXT}`), 'manual', 'a release may lack one');
+  t.match(await site.shell('cat site/manual/docs/README.html'), `Skein ${VERSION}</title>`);
   t.match(await site.shell('ls site/sources'), /^busybox_.*orig.*^glibc_.*orig/ms);
   t.equal(
     await site.shell(
-      'grep -rl "PRIVATE KEY" site --exclude-dir=releases --exclude-dir=sources || :',
+      'grep -rl "PRIVATE KEY" site --exclude-dir=releases --exclude-dir=sources --exclude-dir=manual || :',
     ),
     '',
   );

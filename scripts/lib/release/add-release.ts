@@ -22,6 +22,7 @@ import { ifMissing } from '../../../src/lib/missing-files.ts';
 import { downloadDebian } from '../package/debian-programs.ts';
 import { type Component, SBOM_SUFFIX, type sbomOf } from '../package/sbom.ts';
 import { withStage } from '../package/stage.ts';
+import { manualArchiveOf } from './manual/build-manual.ts';
 import type { OpenPgpKey } from './openpgp.ts';
 
 export type Site = {
@@ -32,7 +33,10 @@ export type Site = {
 
 const SUMS = 'SHA256SUMS';
 
-/** Signs copies of the packages in the folder `built`, and publishes them with their SBOMs. */
+/**
+ * Signs copies of the packages in the folder `built`, and publishes them with their SBOMs and with
+ * the manual of their version, if the folder has its archive.
+ */
 export async function addRelease({ folder, ed25519, openPgp }: Site, built: string): Promise<void> {
   const names = (await readdir(built)).filter((name) => /\.(deb|rpm|tgz)$/.test(name));
   const sboms = await Promise.all(
@@ -63,6 +67,9 @@ export async function addRelease({ folder, ed25519, openPgp }: Site, built: stri
     if (name.endsWith('.rpm')) await openPgp.signRpm(join(partial, name));
     if (!name.endsWith('.tgz')) await signPackage(join(partial, name), ed25519);
   }
+  const manual = manualArchiveOf(version);
+  if (existsSync(join(built, manual))) await copyFile(join(built, manual), join(partial, manual));
+  else console.warn(`${version} is released without a manual, because ${built} has no ${manual}`);
   await writeFile(join(partial, SUMS), await sumsOf(partial));
   await openPgp.signBeside(join(partial, SUMS));
   await addSources(

@@ -8,6 +8,7 @@ import { buildKind } from '../../../scripts/lib/package/build-package.ts';
 import { packRpm } from '../../../scripts/lib/package/rpm.ts';
 import { SBOM_SUFFIX } from '../../../scripts/lib/package/sbom.ts';
 import { runTool, withStage } from '../../../scripts/lib/package/stage.ts';
+import { buildManual } from '../../../scripts/lib/release/manual/build-manual.ts';
 import { VERSION } from '../../../src/lib/version.ts';
 import { ARCHITECTURE } from './built-package.ts';
 import type { DebianHost } from './debian-hosts.ts';
@@ -24,7 +25,7 @@ const ROOT = join(import.meta.dirname, '../../..');
 export class DownloadSite {
   readonly folder: string;
   readonly #home: string;
-  /** SKEIN_TEST_PACKAGES names a folder with the packages of this version, to save the build. */
+  /** SKEIN_TEST_PACKAGES names a folder with the packages and the manual of this version, to save the build. */
   readonly built: string;
 
   private constructor(home: string) {
@@ -45,9 +46,11 @@ export class DownloadSite {
     await writeFile(`${home}/signing.key`, privateKey.export({ type: 'pkcs8', format: 'pem' }));
     await site.shell(`for name in ours theirs; do
       gpg --batch --passphrase '' --quick-generate-key $name rsa2048 sign never; done; mkdir built`);
-    if (site.built.startsWith(home))
+    if (site.built.startsWith(home)) {
+      await buildManual(ROOT, site.built, VERSION);
       for (const kind of [ARCHITECTURE, RPM_ARCHITECTURE] as const)
         await buildKind(ROOT, site.built, kind);
+    }
     return site;
   }
 
