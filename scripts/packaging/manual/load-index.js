@@ -1,10 +1,12 @@
 // This code replaces the line of mdBook's searcher.js that loads the search index with every page.
 // The index has several megabytes, so it is loaded only when the reader wants to search.
 const loadIndex = () => loadScript(`${path_to_root}searchindex.js`, 'search-index');
-if (location.search !== '') {
-  // The URL has a search to repeat, or words to highlight.
+if (new URLSearchParams(location.search).has('search')) {
+  // The URL has a search to repeat.
   loadIndex();
 } else {
+  // This highlights the words of a search that has led to this page, which needs no index.
+  doSearchOrMarkFromUrl();
   const untilOpened = new AbortController();
   const openSearch = (event) => {
     event.preventDefault();
