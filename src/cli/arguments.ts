@@ -7,6 +7,7 @@ import { statSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { Command, InvalidArgumentError, Option } from 'commander';
 import { DEFAULT_DATA_DIR } from '../control/client.ts';
+import { parseDurationNanos } from '../lib/duration.ts';
 import { VERSION } from '../lib/version.ts';
 
 /** Creates the program without its commands. */
@@ -38,19 +39,17 @@ export function percent(text: string): number {
   return value;
 }
 
-const UNIT_SECONDS: Readonly<Record<string, number>> = { s: 1, m: 60, h: 3600, d: 86_400 };
+const SECOND_NANOS = 1_000_000_000n;
 
 /** Seconds of a duration such as 90s, 10m, 1h30m, 24h or 7d; digits alone are seconds. */
 export function seconds(text: string): number {
   if (/^\d+$/.test(text)) return Number(text);
-  if (!/^(\d+[smhd])+$/.test(text)) {
+  const nanos = parseDurationNanos(text);
+  if (typeof nanos === 'string' || nanos < 0n) {
     throw new InvalidArgumentError('Expected a duration such as 90s, 10m, 1h30m, 24h or 7d.');
   }
-  let sum = 0;
-  for (const [, digits, unit] of text.matchAll(/(\d+)([smhd])/g)) {
-    sum += Number(digits) * (UNIT_SECONDS[unit ?? ''] ?? 0);
-  }
-  return sum;
+  if (nanos % SECOND_NANOS !== 0n) throw new InvalidArgumentError('Expected whole seconds.');
+  return Number(nanos / SECOND_NANOS);
 }
 
 /** One of a few words. The shell completion offers the parser's `choices`. */

@@ -5,7 +5,6 @@
 
 import { EventEmitter } from 'node:events';
 import { flushCompileCache } from 'node:module';
-import { readDuration } from '../../agents/node/pods/eviction/thresholds.ts';
 import { openRuntime } from '../../agents/node/pods/runtime/open-runtime.ts';
 import { execRootOf } from '../../agents/node/pods/runtime/options.ts';
 import { checkSocketPath } from '../control/server.ts';
@@ -29,6 +28,7 @@ import { withChosenRuntime } from '../host/runtime-choice.ts';
 import { GracefulShutdown, SYSTEMD } from '../host/shutdown/graceful-shutdown.ts';
 import { volumesIn } from '../host/shutdown/volumes.ts';
 import { systemClock } from '../lib/clock.ts';
+import { parseDurationMs } from '../lib/duration.ts';
 import { hasCode, type SkeinError } from '../lib/errors.ts';
 import { LoopMeter } from '../lib/event-loop/loop-meter.ts';
 import { watchLoop } from '../lib/event-loop/loop-watch.ts';
@@ -227,7 +227,7 @@ async function start(
   const volumes = volumesIn(paths.volumes);
   const shutdown = new GracefulShutdown(
     { ...shared, ...parts, volumes, init: hasSystemd() ? SYSTEMD : undefined },
-    readDuration(config.shutdownGracePeriod) ?? 0,
+    parseDurationMs(config.shutdownGracePeriod) ?? 0,
   );
   stops.add('graceful shutdown', async () => shutdown.stop());
   await clearStep(paths.root);

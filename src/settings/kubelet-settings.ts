@@ -1,6 +1,6 @@
 /** Settings of what other programs expect of a kubelet: its port, its Lease, its shutdown. */
 
-import { readDuration } from '../../agents/node/pods/eviction/thresholds.ts';
+import { parseDurationMs } from '../lib/duration.ts';
 import { byDefault, duration, expected, whole } from './setting-readers.ts';
 
 /**
@@ -33,7 +33,7 @@ export const KUBELET_SETTINGS = {
 
 function readShutdownPeriod(value: unknown): string {
   const text = String(value) === '0' ? '0s' : duration(value);
-  const ms = readDuration(text) ?? 0;
+  const ms = parseDurationMs(text) ?? 0;
   const fits = ms === 0 || (ms >= SHUTDOWN_MS.min && ms <= SHUTDOWN_MS.max);
   return fits ? text : expected('a duration from 10s to 25m, or 0s to turn it off');
 }

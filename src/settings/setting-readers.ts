@@ -5,7 +5,7 @@
 
 import { isIP, isIPv6 } from 'node:net';
 import { multiaddr } from '@multiformats/multiaddr';
-import { readDuration } from '../../agents/node/pods/eviction/thresholds.ts';
+import { parseDurationMs } from '../lib/duration.ts';
 import { cidrContains, familyOf, unmappedIp } from '../lib/ip.ts';
 import { booleanOf } from '../lib/read-yaml.ts';
 
@@ -70,8 +70,11 @@ export const oneOf =
   <T extends string>(...choices: readonly T[]) =>
   (value: unknown): T =>
     choices.find((choice) => choice === text(value)) ?? expected(`one of ${choices.join(', ')}`);
+/** Takes only Go's syntax, because a node shows such settings in its KubeletConfiguration. */
 export const duration = (value: unknown): string =>
-  readDuration(text(value)) === undefined ? expected('a duration like 5m or 1m30s') : text(value);
+  (parseDurationMs(text(value), 'go') ?? -1) < 0
+    ? expected('a duration like 5m or 1m30s')
+    : text(value);
 /** Parses a boolean. Also accepts the words of YAML 1.1: yes, no, on and off. */
 export const trueOrFalse = (value: unknown): boolean =>
   booleanOf(value) ?? expected('one of true, false');

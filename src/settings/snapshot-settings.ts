@@ -1,6 +1,6 @@
 /** Settings for the snapshots that a replica keeps of the cluster's state. */
 
-import { readDuration } from '../../agents/node/pods/eviction/thresholds.ts';
+import { parseDurationMs } from '../lib/duration.ts';
 import { byDefault, duration, expected, onOrOff, orEmpty, path, whole } from './setting-readers.ts';
 
 const INTERVAL_MS_MIN = 10_000;
@@ -16,7 +16,7 @@ export const SNAPSHOT_SETTINGS = {
     describe: "time between two snapshots of the cluster's state",
     ...byDefault('12h'),
     read: (value: unknown): string =>
-      (readDuration(duration(value)) ?? 0) >= INTERVAL_MS_MIN
+      (parseDurationMs(duration(value)) ?? 0) >= INTERVAL_MS_MIN
         ? duration(value)
         : expected('at least 10s; --snapshots off takes none'),
   },

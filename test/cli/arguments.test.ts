@@ -11,13 +11,17 @@ t.test('arguments: durations are digits with units, or seconds', async (t) => {
     ['24h', 86_400],
     ['7d', 604_800],
     ['1h30m', 5400],
+    ['1.5h', 5400],
+    ['1w', 604_800],
+    ['10 m', 600],
     ['0', 0],
   ] as const) {
     t.equal(seconds(text), value, text);
   }
-  for (const text of ['', 's', '10 m', '-5s', '1.5h', '10x', 'h1', '1w', '١s', '1e3']) {
+  for (const text of ['', 's', '-5s', '1.5', '10x', 'h1', '1M', '١s', '1e3']) {
     t.throws(() => seconds(text), refused(/^Expected a duration such as 90s/), text);
   }
+  t.throws(() => seconds('1500ms'), refused(/^Expected whole seconds/));
 });
 
 t.test('arguments: whole numbers consist of digits', async (t) => {

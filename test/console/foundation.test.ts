@@ -8,7 +8,7 @@ import { errorOf, warningsOf } from '../../src/console/api/errors.ts';
 import { jsonLines } from '../../src/console/api/lines.ts';
 import { pathOf, titleOf } from '../../src/console/api/refs.ts';
 import { matching, topicsOf } from '../../src/console/shell/topics.ts';
-import { formatDuration, parseDuration } from '../../src/console/ui/duration.ts';
+import { formatDuration, parseAge } from '../../src/console/ui/duration.ts';
 import { listHref, objectHref, routeOf } from '../../src/console/ui/routes.ts';
 import { toneOf } from '../../src/console/ui/tone.ts';
 import { humanDuration } from '../../src/resources/common/human-duration.ts';
@@ -23,7 +23,7 @@ t.test('console: durations read as kubectl prints them', async (t) => {
     if (text !== humanDuration(ms)) t.equal(text, humanDuration(ms), `${ms} ms`);
   }
   t.equal(formatDuration(-5000), '0s');
-  t.same(['2d4h', '5', 'web'].map(parseDuration), [52 * 3_600_000, undefined, undefined]);
+  t.same(['2d4h', '5', 'web'].map(parseAge), [52 * 3_600_000, undefined, undefined]);
 });
 
 t.test('console: an address leads back to its object, whatever the name', async (t) => {

@@ -3,6 +3,7 @@
  * is inlined. One table for both directions.
  */
 
+import { parseDurationNanos } from '../../lib/duration.ts';
 import { parseJson } from '../../lib/exact-json.ts';
 import { WireError } from '../../lib/protobuf.ts';
 
@@ -16,16 +17,6 @@ export type Form = {
 };
 
 const META = 'k8s.io.apimachinery.pkg.apis.meta.v1';
-
-const UNIT_NANOS: Readonly<Record<string, number>> = {
-  ns: 1,
-  us: 1e3,
-  µs: 1e3,
-  ms: 1e6,
-  s: 1e9,
-  m: 60e9,
-  h: 3600e9,
-};
 
 const items: Form = {
   toJson: ({ items = [] }) => items,
@@ -142,13 +133,8 @@ function parseRaw(raw: unknown): unknown {
 
 /** Parses a duration into nanoseconds; 0 if it is malformed. */
 export function durationNanos(text: string): number {
-  let nanos = 0;
-  // The micro sign is escaped: a single non-ASCII character doubles the memory that the bundle's
-  // source text takes.
-  for (const [, amount, unit] of text.matchAll(/(\d+(?:\.\d+)?)(ns|us|\u00b5s|ms|s|m|h)/g)) {
-    nanos += Number(amount) * (UNIT_NANOS[unit ?? ''] ?? 0);
-  }
-  return text.startsWith('-') ? -nanos : nanos;
+  const nanos = parseDurationNanos(text);
+  return typeof nanos === 'bigint' ? Number(nanos) : 0;
 }
 
 /** Formats nanoseconds. */

@@ -1,7 +1,7 @@
 /** The deadline of a request, which its client can shorten with the query parameter `timeout`. */
 
+import { goDurationMs } from '../../lib/duration.ts';
 import { SkeinError } from '../../lib/errors.ts';
-import { goDurationMs } from '../../resources/common/go-duration.ts';
 import type { Exchange } from '../http/exchange.ts';
 import { parsePath } from '../http/path.ts';
 import type { HttpRequest } from '../types.ts';

@@ -5,7 +5,7 @@
 
 import type { Metadata } from '../api/types.ts';
 import { parseQuantity } from '../ui/amount.ts';
-import { parseDuration } from '../ui/duration.ts';
+import { parseAge } from '../ui/duration.ts';
 
 export type Column = {
   readonly name: string;
@@ -81,7 +81,7 @@ function cellOf(value: unknown, column: Column, times: { nowMs: number; createdM
   const text = whole.slice(0, CELL_LENGTH_MAX);
   if (column.format === 'name') return { text, order: naturalOrder(text) };
   if (/^(<(none|unknown|unset|pending)>)?$/.test(text)) return { text, order: undefined };
-  const ageMs = column.type === 'date' || AGES.has(column.name) ? parseDuration(text) : undefined;
+  const ageMs = column.type === 'date' || AGES.has(column.name) ? parseAge(text) : undefined;
   if (ageMs !== undefined) {
     // A printed age is rounded down by up to a day, so use the creation timestamp where it applies.
     const exact = column.name === 'Age' && /creat/i.test(column.description ?? '');
@@ -89,13 +89,13 @@ function cellOf(value: unknown, column: Column, times: { nowMs: number; createdM
     return { text, order: -sinceMs, age: { sinceMs, before: '', after: '' } };
   }
   const [, count, ago = ''] = /^(\d+) \((\w+) ago\)$/.exec(text) ?? [];
-  const agoMs = parseDuration(ago);
+  const agoMs = parseAge(ago);
   if (agoMs !== undefined) {
     const age = { sinceMs: times.nowMs - agoMs, before: `${count} (`, after: ' ago)' };
     return { text, order: Number(count), age };
   }
   // Only the column tells whether `5m` is five minutes or five thousandths.
-  const number = column.name.endsWith('Duration') ? parseDuration(text) : parseQuantity(text);
+  const number = column.name.endsWith('Duration') ? parseAge(text) : parseQuantity(text);
   return { text, order: number ?? naturalOrder(text) };
 }
 

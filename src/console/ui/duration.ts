@@ -26,8 +26,11 @@ export function formatDuration(ms: number): string {
   return `${Math.trunc(seconds / SECONDS[unit])}${unit}${rest === 0 ? '' : `${rest}${finer}`}`;
 }
 
-/** Milliseconds, or undefined if the text is no such duration. */
-export function parseDuration(text: string): number | undefined {
+/**
+ * The inverse of `formatDuration`: milliseconds, or undefined for a text of another form. Code for
+ * the browser cannot import src/lib/duration.ts, so a test checks that the two agree.
+ */
+export function parseAge(text: string): number | undefined {
   if (!/^(\d+[ydhms]){1,3}$/.test(text)) return undefined;
   const parts = [...text.matchAll(/(\d+)(\D)/g)];
   return parts.reduce(

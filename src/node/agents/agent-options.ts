@@ -3,10 +3,10 @@
 import { join } from 'node:path';
 import type { NodeAgentsOptions } from '../../../agents/node/index.ts';
 import { restartBackoffUpTo } from '../../../agents/node/pods/containers/restart-policy.ts';
-import { readDuration } from '../../../agents/node/pods/eviction/thresholds.ts';
 import { gitVersion } from '../../api/discovery/version.ts';
 import { dataPaths } from '../../data-directory/data-dir.ts';
 import { LOG_DIRECTORY } from '../../host/host-logs.ts';
+import { parseDurationMs } from '../../lib/duration.ts';
 import { VERSION } from '../../lib/version.ts';
 import { ZONE_LABEL } from '../../membership/members.ts';
 import { cidrsOf } from '../../settings/cluster-cidrs.ts';
@@ -104,7 +104,7 @@ function podsOptions(
     evictionSoft: config.evictionSoft,
     evictionSoftGracePeriod: config.evictionSoftGracePeriod,
     evictionMinimumReclaim: config.evictionMinimumReclaim,
-    evictionPressureTransitionMs: readDuration(config.evictionPressureTransitionPeriod) ?? 0,
+    evictionPressureTransitionMs: parseDurationMs(config.evictionPressureTransitionPeriod) ?? 0,
     evictionMaxPodGracePeriod: config.evictionMaxPodGracePeriod,
     podsMax: config.maxPods,
     unsafeSysctls: config.allowedUnsafeSysctls,
@@ -117,4 +117,4 @@ function podsOptions(
 }
 
 /** 0s means no limit. */
-const ageOf = (text: string): number => readDuration(text) || Number.POSITIVE_INFINITY;
+const ageOf = (text: string): number => parseDurationMs(text) || Number.POSITIVE_INFINITY;

@@ -11,10 +11,10 @@ import {
   standingCondition,
 } from '../../../agents/node/common/standing-condition.ts';
 import { syncQueue } from '../../../agents/node/common/sync-queue.ts';
-import { readDuration } from '../../../agents/node/pods/eviction/thresholds.ts';
 import type { ReconcileResult } from '../../client/types.ts';
 import type { ControlRoutes } from '../../control/server.ts';
 import { backoffMs } from '../../lib/backoff.ts';
+import { parseDurationMs } from '../../lib/duration.ts';
 import { messageOf, SkeinError } from '../../lib/errors.ts';
 import { KeyedMutex } from '../../lib/keyed-mutex.ts';
 import { VERSION } from '../../lib/version.ts';
@@ -67,7 +67,7 @@ export async function startSnapshots(
       passphrasePath: paths.snapshotPassphrase,
       retention: config.snapshotRetention,
       reserveBytes: config.diskReserveMib * 1024 ** 2,
-      intervalMs: config.snapshots === 'on' ? readDuration(config.snapshotInterval) : undefined,
+      intervalMs: config.snapshots === 'on' ? parseDurationMs(config.snapshotInterval) : undefined,
     },
   );
   stops.add(agent.name, () => agent.stop());

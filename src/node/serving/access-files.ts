@@ -3,10 +3,10 @@
 import type { FollowedSource } from '../../api/access/files/access-file.ts';
 import type { Clock } from '../../lib/clock.ts';
 import { readTextFile } from '../../lib/decode-text.ts';
+import { goDurationMs } from '../../lib/duration.ts';
 import { messageOf, SkeinError } from '../../lib/errors.ts';
 import type { Followed } from '../../lib/follow-files.ts';
 import type { Logger } from '../../lib/logger.ts';
-import { goDurationMs } from '../../resources/common/go-duration.ts';
 import type { AccessConfig } from '../../settings/access-settings.ts';
 import { flagOf } from '../../settings/settings.ts';
 import { AccessMeanings } from './access-meanings.ts';

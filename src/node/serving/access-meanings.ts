@@ -1,8 +1,8 @@
 /** What this replica's access settings mean, as digests that the replicas compare. */
 
 import { createHmac } from 'node:crypto';
+import { goDurationMs } from '../../lib/duration.ts';
 import type { AccessDigests } from '../../membership/access-comparison/differences.ts';
-import { goDurationMs } from '../../resources/common/go-duration.ts';
 import { ACCESS_SETTINGS } from '../../settings/access-settings.ts';
 import { flagOf, type NodeConfig, type SettingKey } from '../../settings/settings.ts';
 

@@ -2,8 +2,9 @@
  * Schedules of CronJobs: five fields, a macro (`@daily`) or an interval (`@every 90m`). The fields
  * are parsed here (schedule-fields.ts), since dialects of cron differ; croner computes the times.
  */
+
 import { Cron } from 'croner';
-import { goDurationMs } from '../common/go-duration.ts';
+import { goDurationMs } from '../../lib/duration.ts';
 import { readFields } from './schedule-fields.ts';
 
 /** Times are in milliseconds since the epoch. */

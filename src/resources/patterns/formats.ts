@@ -4,11 +4,13 @@
  */
 
 import { isIPv4, isIPv6 } from 'node:net';
+import { parseDurationNanos } from '../../lib/duration.ts';
 import { spend } from '../../lib/event-loop/work-budget.ts';
 import { cidrAddress, parseCidr } from '../../lib/ip.ts';
 
 /** As upstream, the format `byte` refuses line breaks, although the fields of built-in kinds take them. */
 const BASE64 = /^(?:[A-Za-z0-9+/]{4})*(?:[A-Za-z0-9+/]{2}==|[A-Za-z0-9+/]{3}=|[A-Za-z0-9+/]{4})$/;
+const DURATION_STEPS_PER_CHARACTER = 8;
 const DATE = /^\d{4}-\d{2}-\d{2}$/;
 const DNS_LABEL = /^[a-z0-9](?:[-a-z0-9]*[a-z0-9])?$/;
 const TIME = /^([01]\d|2[0-3]):[0-5]\d:[0-5]\d(?:\.\d+)?(?:z|[+-]\d{2}:\d{2})$/i;
@@ -44,7 +46,7 @@ const CHECKS: Readonly<Record<string, (value: string) => boolean>> = {
   date: isDate,
   'date-time': isDateTime,
   datetime: isDateTime,
-  duration: (value) => durationMs(value) !== undefined,
+  duration: (value) => durationFormatNanos(value) !== undefined,
   email: matches(EMAIL),
   hexcolor: matches(/^#?(?:[0-9a-f]{3}|[0-9a-f]{6})$/i),
   hostname: (value) => value.length < 256 && HOSTNAME.test(value),
@@ -94,35 +96,11 @@ export function isKnownFormat(format: string): boolean {
   return Object.hasOwn(CHECKS, format) || Object.hasOwn(RANGES, format);
 }
 
-const UNITS_MS: readonly (readonly [RegExp, number])[] = [
-  [/^(?:ns|nano.*)$/, 1e-6],
-  [/^(?:us|\u00b5s|\u03bcs|micro.*)$/, 1e-3],
-  [/^(?:ms|milli.*)$/, 1],
-  [/^(?:s|sec.*)$/, 1_000],
-  [/^(?:m|min.*)$/, 60_000],
-  [/^(?:h|hr|hour.*)$/, 3_600_000],
-  [/^(?:d|day.*)$/, 86_400_000],
-  [/^(?:w|wk|week.*)$/, 604_800_000],
-];
-const GO_DURATION = /^[-+]?(?:(?:\d+(?:\.\d*)?|\.\d+)(?:ns|us|\u00b5s|\u03bcs|ms|s|m|h))+$/;
-
-/**
- * Parses a duration into milliseconds: `1h30m`, or in words: `2 days`; undefined if it is
- * malformed.
- */
-export function durationMs(value: string): number | undefined {
-  spend(value.length * UNITS_MS.length);
-  if (/^[-+]?0$/.test(value)) return 0;
-  const isPlain = GO_DURATION.test(value);
-  const parts = value.matchAll(
-    isPlain ? /([\d.]+)([a-z\u00b5\u03bc]+)/g : /(?<!\d)(\d+)\s*([a-z\u00b5]+)/gi,
-  );
-  let total: number | undefined;
-  for (const [, amount, unit = ''] of parts) {
-    const ms = UNITS_MS.find(([names]) => names.test(unit.toLowerCase()))?.[1];
-    if (ms !== undefined) total = (total ?? 0) + Number(amount) * ms;
-  }
-  return total !== undefined && isPlain && value.startsWith('-') ? -total : total;
+/** Parses a value of the format `duration` into nanoseconds; undefined if it is malformed. */
+export function durationFormatNanos(value: string): bigint | undefined {
+  spend(value.length * DURATION_STEPS_PER_CHARACTER);
+  const nanos = parseDurationNanos(value, 'openapi');
+  return typeof nanos === 'bigint' ? nanos : undefined;
 }
 
 function matches(pattern: RegExp): (value: string) => boolean {

@@ -1,7 +1,7 @@
 /** Which texts are of a format, as Kubernetes' own API server was found to evaluate. */
 
 import t from 'tap';
-import { durationMs, hasFormat } from '../../../src/resources/patterns/formats.ts';
+import { hasFormat } from '../../../src/resources/patterns/formats.ts';
 
 const CASES: Readonly<Record<string, readonly [fit: string, unfit: string]>> = {
   byte: ['eA==', ' eA ==== _-8='],
@@ -50,14 +50,4 @@ t.test('formats: texts are checked as upstream does', async (t) => {
   for (const unknown of ['unheard-of', '__proto__', 'hasOwnProperty']) {
     t.equal(hasFormat('anything', unknown), true, unknown);
   }
-});
-
-t.test('formats: durations are parsed', async (t) => {
-  const cases = {
-    '1h30m': 5_400_000,
-    '-1.5s': -1500,
-    '2 days 1 hour': 176_400_000,
-    '1 week': 604_800_000,
-  };
-  for (const [text, ms] of Object.entries(cases)) t.equal(durationMs(text), ms, text);
 });

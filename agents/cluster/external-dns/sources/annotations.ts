@@ -1,6 +1,6 @@
 /** The annotations of external-dns, under both of its prefixes. */
 
-import { durationMs } from '../../../../src/resources/patterns/formats.ts';
+import { parseDurationMs } from '../../../../src/lib/duration.ts';
 import type { KubeObject } from '../../../../src/resources/types.ts';
 
 /** The first wins; external-dns used the second until its version 0.22. */
@@ -64,6 +64,7 @@ export function unsupportedAnnotations({ metadata }: KubeObject): string[] {
 /** Parses seconds or a duration into seconds; undefined if it is no TTL. */
 export function parseTtl(text: string): number | undefined {
   if (text.length > 32) return undefined;
-  const seconds = /^\d+$/.test(text) ? Number(text) : Math.floor((durationMs(text) ?? -1) / 1000);
+  const ms = parseDurationMs(/^\d+$/.test(text) ? `${text}s` : text, 'openapi');
+  const seconds = Math.floor((ms ?? -1) / 1000);
   return seconds >= 0 && seconds <= TTL_SECONDS_MAX ? seconds : undefined;
 }

@@ -1,7 +1,7 @@
 /** Translates the rules of a route of any kind. An invalid rule does not affect the others. */
 
+import { parseDurationMs } from '../../../../src/lib/duration.ts';
 import type { Steps } from '../../../../src/lib/event-loop/time-budget.ts';
-import { durationMs } from '../../../../src/resources/patterns/formats.ts';
 import {
   type Backend,
   type Filter,
@@ -185,4 +185,4 @@ function retryOf({ retry, timeouts }: RequestRule): Retry | undefined {
   return { attempts, statuses: [...new Set(codes)], onTimeout };
 }
 
-const limitMs = (value = '0s'): number => durationMs(value) || Number.POSITIVE_INFINITY;
+const limitMs = (value = '0s'): number => parseDurationMs(value, 'go') || Number.POSITIVE_INFINITY;

@@ -3,6 +3,7 @@
  * an Error that says what is expected.
  */
 
+import { parseDurationMs } from '../../../../src/lib/duration.ts';
 import {
   formatQuantity,
   parseQuantity,
@@ -56,13 +57,6 @@ const DISK_DEFAULTS = [
 /** On a machine with less memory than this, 100Mi is more than a tenth of the memory. */
 const SMALL_MEMORY_BYTES = 1000 * 1024 * 1024;
 
-const DURATION_UNITS: Readonly<Record<string, number>> = {
-  ms: 1,
-  s: 1000,
-  m: 60_000,
-  h: 3_600_000,
-};
-
 /** The kubelet's default hard thresholds, with that for memory capped at 10% of `memoryBytes`. */
 export function hardDefaults(memoryBytes = Number.POSITIVE_INFINITY): readonly string[] {
   const level = memoryBytes < SMALL_MEMORY_BYTES ? '10%' : '100Mi';
@@ -82,8 +76,8 @@ export function readThreshold(text: string): { readonly signal: Signal; readonly
 /** Reads `memory.available=1m30s`. */
 export function readGracePeriod(text: string): { readonly signal: Signal; readonly ms: number } {
   const [name = '', value = ''] = text.split('=');
-  const ms = readDuration(value);
-  if (ms === undefined) throw new Error('expected periods like memory.available=1m30s');
+  const ms = parseDurationMs(value, 'go');
+  if (ms === undefined || ms < 0) throw new Error('expected periods like memory.available=1m30s');
   return { signal: readSignal(name), ms };
 }
 
@@ -93,16 +87,6 @@ export function readReclaim(text: string): { readonly signal: Signal; readonly l
   const level = readLevel(value);
   if (level === undefined) throw new Error('expected amounts like nodefs.available=500Mi');
   return { signal: readSignal(name), level };
-}
-
-/** Parses a Go duration such as `1m30s` to milliseconds; undefined if the text is invalid. */
-export function readDuration(text: string): number | undefined {
-  if (!/^(\d+(\.\d+)?(ms|s|m|h))+$/.test(text)) return undefined;
-  let ms = 0;
-  for (const [, number = '', unit = ''] of text.matchAll(/([\d.]+)(ms|s|m|h)/g)) {
-    ms += Number(number) * (DURATION_UNITS[unit] ?? 0);
-  }
-  return ms;
 }
 
 /** Parses the settings into thresholds. Throws if a soft threshold has no grace period. */

@@ -1,7 +1,7 @@
 /** AuthorizationConfiguration: the file of --authorization-config, as a chain. Pure. */
 
 import * as v from 'valibot';
-import { goDurationMs } from '../../../resources/common/go-duration.ts';
+import { goDurationMs } from '../../../lib/duration.ts';
 import { dnsSubdomainProblems } from '../../../resources/common/names-validation.ts';
 import { AUTHORIZATION_MODES, type AuthorizationMode } from '../../auth/authorization-modes.ts';
 import {

@@ -1,5 +1,6 @@
 /** The rules of a BackupSchedule that need a parser. Pure. */
 
+import { goDurationMs } from '../../../lib/duration.ts';
 import { isZone, parseSchedule } from '../../../resources/batch/schedule.ts';
 import {
   invalid,
@@ -7,7 +8,6 @@ import {
   required,
   tooLong,
 } from '../../../resources/common/field-errors.ts';
-import { goDurationMs } from '../../../resources/common/go-duration.ts';
 import { parseQuantity, unitsOf } from '../../../resources/common/quantity.ts';
 import { validateLabelSelector } from '../../../resources/common/selectors-validation.ts';
 import type { LabelSelector } from '../../../resources/generated/kinds.ts';

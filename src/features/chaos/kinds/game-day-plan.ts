@@ -1,7 +1,7 @@
 /** What a GameDay's spec means: its defaults, and the steps that follow from a seed. Pure. */
 
 import { seededRandom } from '../../../lib/random.ts';
-import { parseDurationMs } from './duration.ts';
+import { chaosDurationMs } from './duration.ts';
 import type { Check, Sampling } from './probes.ts';
 import type { GameDayFault, GameDaySpec, SteadyProbe } from './schemas/game-day.ts';
 
@@ -92,5 +92,5 @@ function checkOf({ http, tcp, exec }: SteadyProbe): Check | undefined {
 }
 
 function msOf(duration: string): number {
-  return parseDurationMs(duration) ?? Number.NaN;
+  return chaosDurationMs(duration) ?? Number.NaN;
 }

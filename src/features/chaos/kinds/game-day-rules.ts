@@ -8,7 +8,7 @@ import {
   validateDnsSubdomain,
 } from '../../../resources/common/values-validation.ts';
 import type { FieldError } from '../../../resources/types.ts';
-import { parseDurationMs } from './duration.ts';
+import { chaosDurationMs } from './duration.ts';
 import { planProbe, steadyForMsOf } from './game-day-plan.ts';
 import { destinationOf, rightsFor, validateRequest, validateStatusCodes } from './probes.ts';
 import type { Access, SpecRules } from './rules.ts';
@@ -153,7 +153,7 @@ function validatePods(pods: ProbePods | undefined, field: string): FieldError[] 
 
 function validateWithin(text: string | undefined, [min, max]: Range, field: string): FieldError[] {
   if (text === undefined) return [];
-  const [ms = -1, minMs = 0, maxMs = 0] = [text, min, max].map(parseDurationMs);
+  const [ms = -1, minMs = 0, maxMs = 0] = [text, min, max].map(chaosDurationMs);
   if (ms >= minMs && ms <= maxMs) return [];
   return [invalid(field, text, `must be a duration from ${min} to ${max}`)];
 }

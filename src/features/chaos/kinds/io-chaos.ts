@@ -7,7 +7,7 @@ import {
   tooLong,
 } from '../../../resources/common/field-errors.ts';
 import type { FieldError } from '../../../resources/types.ts';
-import { parseDurationMs, validateDuration } from './duration.ts';
+import { chaosDurationMs, validateDuration } from './duration.ts';
 import type { SpecRules } from './rules.ts';
 import type { IOChaosSpec } from './schemas/pod-faults.ts';
 
@@ -78,7 +78,7 @@ function validateParameters(spec: IOChaosSpec, field: string): FieldError[] {
   // Chaos Mesh's own clients write a zero or an empty text for a field that is not set.
   const errors = spec[name] ? [] : [required(`${field}.${name}`, `the action ${action} needs it`)];
   if (delay) errors.push(...validateDuration(delay, `${field}.delay`));
-  if (delay && (parseDurationMs(delay) ?? 0) > DELAY_MS_MAX)
+  if (delay && (chaosDurationMs(delay) ?? 0) > DELAY_MS_MAX)
     errors.push(invalid(`${field}.delay`, delay, 'must be at most 1h'));
   if (errno > ERRNO_MAX) {
     const remedy = `must be an error number of Linux from 1 to ${ERRNO_MAX}, such as 5 for EIO`;
@@ -148,7 +148,7 @@ export function ioFaultOf(spec: IOChaosSpec) {
 }
 
 function actionOf({ action: kind, delay = '', errno = 0, attr = {}, mistake }: IOChaosSpec) {
-  if (kind === 'latency') return { kind, delayMs: parseDurationMs(delay) ?? 0 };
+  if (kind === 'latency') return { kind, delayMs: chaosDurationMs(delay) ?? 0 };
   if (kind === 'fault') return { kind, errno };
   if (kind === 'mistake') {
     const defaults = { filling: 'zero', maxOccurrences: 1, maxLength: 1 } as const;

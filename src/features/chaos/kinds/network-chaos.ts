@@ -4,7 +4,7 @@ import { isIP } from 'node:net';
 import { canonicalIp, formatRange, parsePort, parseRange } from '../../../lib/ip.ts';
 import { invalid, required, tooMany } from '../../../resources/common/field-errors.ts';
 import type { FieldError } from '../../../resources/types.ts';
-import { parseDurationMs } from './duration.ts';
+import { chaosDurationMs } from './duration.ts';
 import type { IgnoredField, SpecRules } from './rules.ts';
 import type { NetworkChaosSpec } from './schemas/pod-faults.ts';
 
@@ -101,7 +101,7 @@ function validateDelay(delay: NetworkChaosSpec['delay'], field: string): FieldEr
   if (delay === undefined) return [];
   const { latency, jitter, correlation, reorder } = delay;
   const time = (name: string, text: string): FieldError[] => {
-    const ms = parseDurationMs(text) ?? -1;
+    const ms = chaosDurationMs(text) ?? -1;
     if (ms >= 0 && ms <= DELAY_MS_MAX) return [];
     return [invalid(`${field}.${name}`, text, 'must be a duration from 0ms to 4m, such as 100ms')];
   };
@@ -112,7 +112,7 @@ function validateDelay(delay: NetworkChaosSpec['delay'], field: string): FieldEr
     ...validateChance(reorder, 'reorder', `${field}.reorder`),
     ...validateUint32(reorder?.gap, `${field}.reorder.gap`),
   ];
-  if (reorder === undefined || parseDurationMs(latency) !== 0) return errors;
+  if (reorder === undefined || chaosDurationMs(latency) !== 0) return errors;
   const detail = 'must be above 0 with reorder: a packet is reordered by skipping the delay';
   return [...errors, invalid(`${field}.latency`, latency, detail)];
 }

@@ -5,7 +5,7 @@ import { jsonOrUndefined } from '../../../lib/json-or-undefined.ts';
 import { forbidden, invalid, required } from '../../../resources/common/field-errors.ts';
 import { validateLabelSelector } from '../../../resources/common/selectors-validation.ts';
 import type { FieldError, KubeObject } from '../../../resources/types.ts';
-import { parseDurationMs, validateDuration } from './duration.ts';
+import { chaosDurationMs, validateDuration } from './duration.ts';
 import { DRAIN_ANNOTATION, IGNORE_BUDGETS_ANNOTATION } from './kinds.ts';
 import type { SpecRules } from './rules.ts';
 import type { NodeAction, NodeChaosSpec } from './schemas/node-chaos.ts';
@@ -44,7 +44,7 @@ export const nodeChaosRules: SpecRules<NodeChaosSpec> = {
 
 /** Undefined for an action that happens once. */
 export function durationMsOf({ duration }: NodeChaosSpec): number | undefined {
-  return duration === undefined ? undefined : parseDurationMs(duration);
+  return duration === undefined ? undefined : chaosDurationMs(duration);
 }
 
 /**
@@ -85,7 +85,7 @@ function validateLength({ action, duration }: NodeChaosSpec, field: string): Fie
   if (ONE_SHOT_ACTIONS.includes(action)) {
     return [forbidden(field, `action ${action} happens once, and is over when the node is back`)];
   }
-  if ((parseDurationMs(duration) ?? 0) <= DAY_MS) return validateDuration(duration, field);
+  if ((chaosDurationMs(duration) ?? 0) <= DAY_MS) return validateDuration(duration, field);
   return [invalid(field, duration, 'must be at most 24h')];
 }
 
@@ -104,7 +104,7 @@ function validateParameters(spec: NodeChaosSpec, field: string): FieldError[] {
   if (spec.action === 'slow-disk' && spec.iops === undefined) {
     errors.push(required(`${field}.iops`, 'slow-disk needs the writes per second, such as 5'));
   }
-  const offsetMs = Math.abs(parseDurationMs(spec.timeOffset ?? '') ?? 0);
+  const offsetMs = Math.abs(chaosDurationMs(spec.timeOffset ?? '') ?? 0);
   if (spec.action === 'clock-shift' && (offsetMs < 1000 || offsetMs > DAY_MS)) {
     const [at, detail] = [`${field}.timeOffset`, 'must be 1s to 24h either way, such as -10m'];
     errors.push(spec.timeOffset ? invalid(at, spec.timeOffset, detail) : required(at, detail));

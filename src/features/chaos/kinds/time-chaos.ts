@@ -1,7 +1,7 @@
 /** TimeChaos: shifts the clocks that a container's processes read. */
 
 import { invalid, notSupported } from '../../../resources/common/field-errors.ts';
-import { parseDurationMs } from './duration.ts';
+import { chaosDurationMs } from './duration.ts';
 import type { SpecRules } from './rules.ts';
 import type { TimeChaosSpec } from './schemas/pod-faults.ts';
 
@@ -24,7 +24,7 @@ export const timeChaosRules: SpecRules<TimeChaosSpec> = {
     const errors = clockIds.flatMap((id, index) =>
       CLOCKS.includes(id) ? [] : [notSupported(`${field}.clockIds[${index}]`, id, CLOCKS)],
     );
-    if (parseDurationMs(timeOffset)) return errors;
+    if (chaosDurationMs(timeOffset)) return errors;
     const remedy = 'must be a duration other than zero, such as -10m or 24h';
     return [invalid(`${field}.timeOffset`, timeOffset, remedy), ...errors];
   },
@@ -35,7 +35,7 @@ export const timeChaosRules: SpecRules<TimeChaosSpec> = {
  * timespec, the nanoseconds are never negative.
  */
 export function timeFaultOf({ timeOffset, clockIds = [] }: TimeChaosSpec) {
-  const offsetMs = parseDurationMs(timeOffset) ?? 0;
+  const offsetMs = chaosDurationMs(timeOffset) ?? 0;
   const seconds = Math.floor(offsetMs / 1000);
   const nanoseconds = Math.min(Math.round((offsetMs - seconds * 1000) * 1e6), 999_999_999);
   const clocks = clockIds.length === 0 ? [0] : clockIds.map((id) => CLOCKS.indexOf(id));

@@ -7,7 +7,7 @@ import { hash } from 'node:crypto';
 import { canonicalJson } from '../../../../agents/common/writes.ts';
 import { retrySuffix } from '../../../extension/releases/chart-retry.ts';
 import type { SecretWords } from '../../../extension/secrecy/secret-words.ts';
-import { goDurationMs } from '../../../resources/common/go-duration.ts';
+import { goDurationMs } from '../../../lib/duration.ts';
 import {
   SECRET_VALUES_ANNOTATION,
   SECRET_WORDS_KEY,

@@ -3,6 +3,7 @@
 import { type Command, InvalidArgumentError } from 'commander';
 import { localCommand, outputOption, seconds, wholeNumber } from '../../../cli/arguments.ts';
 import { withKubeconfig } from '../../../cli/cluster-access.ts';
+import { parseDurationMs } from '../../../lib/duration.ts';
 import type { Moment } from './run-logs.ts';
 
 const HELP = `
@@ -37,7 +38,7 @@ function onlyPattern(text: string, previous: string | undefined): string {
 
 /** Parses `--since` or `--until`. A time without a zone is in this machine's time zone. */
 function moment(text: string): Moment {
-  if (/^(\d+[smhd])+$/.test(text)) return seconds(text);
+  if (parseDurationMs(text) !== undefined) return seconds(text);
   const [, date, time = '00:00', zone = ''] =
     /^(\d{4}-\d\d-\d\d)(?:[T ](\d\d:\d\d(?::\d\d(?:\.\d+)?)?)(?: ?(Z|UTC|[+-]\d\d:?\d\d))?)?$/.exec(
       text,

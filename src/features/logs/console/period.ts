@@ -2,7 +2,7 @@
  * Converts a timeline's time bounds between their forms in the URL and in the input fields. Pure.
  */
 
-import { parseDuration } from '../../../console/ui/duration.ts';
+import { parseAge } from '../../../console/ui/duration.ts';
 
 /** RFC 3339. Without `untilTime` it reaches to the present. */
 export type Period = { readonly sinceTime: string; readonly untilTime?: string };
@@ -46,7 +46,7 @@ export function localTime(ms: number): string {
 }
 
 function timeOf(bound: string, nowMs: number): string | undefined {
-  const agoMs = parseDuration(bound);
+  const agoMs = parseAge(bound);
   if (agoMs !== undefined) return new Date(Math.max(0, nowMs - agoMs)).toISOString();
   return RFC_3339.test(bound) && !Number.isNaN(Date.parse(bound)) ? bound : undefined;
 }

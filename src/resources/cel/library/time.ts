@@ -1,5 +1,6 @@
 /** Timestamps and durations, in nanoseconds. */
 
+import { parseDurationNanos } from '../../../lib/duration.ts';
 import { spend } from '../../../lib/event-loop/work-budget.ts';
 import { hasFormat } from '../../patterns/formats.ts';
 import { DURATION, TIMESTAMP } from '../types.ts';
@@ -11,16 +12,6 @@ const MILLISECOND = 1_000_000n;
 const SECOND = 1_000n * MILLISECOND;
 const MINUTE = 60n * SECOND;
 const HOUR = 60n * MINUTE;
-const UNITS: Readonly<Record<string, bigint>> = {
-  ns: 1n,
-  us: 1_000n,
-  µs: 1_000n,
-  μs: 1_000n,
-  ms: MILLISECOND,
-  s: SECOND,
-  m: MINUTE,
-  h: HOUR,
-};
 /** The valid range of timestamps, which is the years 1 to 9999, in nanoseconds since 1970. */
 export const FIRST_INSTANT = -62_135_596_800n * SECOND;
 const END_INSTANT = 253_402_300_800n * SECOND;
@@ -132,16 +123,10 @@ export function parseTimestamp(text: string): Opaque {
 /** Parses Go's notation: `1h30m`. */
 function parseDuration(text: string): Duration {
   spendParsing(text);
-  const unsigned = text.replace(/^[+-]/, '');
-  let nanos = 0n;
-  const part = /(?=\.?\d)(\d*)(?:\.(\d*))?([nu\u00b5\u03bcm]?s|m|h)/gy;
-  const rest = unsigned.replaceAll(part, (_, whole: string, fraction = '', unit: string) => {
-    nanos += (BigInt(whole + fraction) * (UNITS[unit] ?? 0n)) / 10n ** BigInt(fraction.length);
-    return '';
-  });
-  if (text.startsWith('-')) nanos = -nanos;
-  const isValid = unsigned === '0' || (unsigned !== '' && rest === '' && fitsInt(nanos));
-  return isValid ? new Duration(nanos) : failToConvert(DURATION);
+  const nanos = parseDurationNanos(text, 'go');
+  return typeof nanos === 'bigint' && fitsInt(nanos)
+    ? new Duration(nanos)
+    : failToConvert(DURATION);
 }
 
 function fractionOf(nanos: bigint): string {

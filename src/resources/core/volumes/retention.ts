@@ -1,6 +1,6 @@
 /** The setting for how long the data of a deleted volume is kept. Pure. */
 
-import { goDurationMs } from '../../common/go-duration.ts';
+import { goDurationMs } from '../../../lib/duration.ts';
 
 /** The StorageClass parameter that sets how long the data is kept. */
 export const KEEP_PARAMETER = 'keepDeletedFor';

@@ -12,7 +12,7 @@ import { Duration, parseTimestamp } from '../../cel/library/time.ts';
 import { escapedName, unescapedName } from '../../cel/syntax/names.ts';
 import { CelMap, fail, type List, unorderedLists, type Value } from '../../cel/values.ts';
 import { identityOf } from '../../common/equality.ts';
-import { durationMs } from '../../patterns/formats.ts';
+import { durationFormatNanos } from '../../patterns/formats.ts';
 import type { SchemaNode } from '../../schema-types.ts';
 import { memberNode } from '../schema.ts';
 
@@ -67,10 +67,8 @@ function textValue(text: string, format: string | undefined): Value {
       return parseTimestamp(`${text}T00:00:00Z`);
     case 'date-time':
       return parseTimestamp(text.toUpperCase());
-    case 'duration': {
-      const ms = durationMs(text) ?? fail(`Invalid duration ${text}`);
-      return new Duration(BigInt(Math.trunc(ms)) * 1_000_000n + BigInt(Math.round((ms % 1) * 1e6)));
-    }
+    case 'duration':
+      return new Duration(durationFormatNanos(text) ?? fail(`Invalid duration ${text}`));
     case 'byte':
       spend(text.length / 8);
       return Buffer.from(text, 'base64');

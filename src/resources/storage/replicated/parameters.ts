@@ -1,7 +1,7 @@
 /** The spec of a replicated volume, from a claim and the parameters of its StorageClass. Pure. */
 
+import { goDurationMs } from '../../../lib/duration.ts';
 import { fieldErrorsMessage, forbidden, invalid, notSupported } from '../../common/field-errors.ts';
-import { goDurationMs } from '../../common/go-duration.ts';
 import { parseQuantity, unitsOf } from '../../common/quantity.ts';
 import { KEEP_PARAMETER, KEEP_RULE, parseKeepMs } from '../../core/volumes/retention.ts';
 import { requestedStorage } from '../../core/volumes/storage.ts';

@@ -2,10 +2,10 @@
 
 import { hash } from 'node:crypto';
 import { sinceMs } from '../../../../../agents/common/times.ts';
+import { goDurationMs } from '../../../../lib/duration.ts';
 import { isoSeconds } from '../../../../lib/iso-seconds.ts';
 import { parseSchedule, type Schedule } from '../../../../resources/batch/schedule.ts';
 import { findCondition } from '../../../../resources/common/conditions.ts';
-import { goDurationMs } from '../../../../resources/common/go-duration.ts';
 import type { BackupRun, RunStatus } from '../../kinds/backup-run.ts';
 import type { BackupSchedule, ScheduleStatus } from '../../kinds/backup-schedule.ts';
 import type { Restore } from '../../kinds/restore.ts';

@@ -2,9 +2,9 @@
 
 import * as v from 'valibot';
 import type { Pod } from '../../../../../agents/common/kinds.ts';
+import { goDurationMs } from '../../../../lib/duration.ts';
 import { SkeinError } from '../../../../lib/errors.ts';
 import { jsonOrUndefined } from '../../../../lib/json-or-undefined.ts';
-import { goDurationMs } from '../../../../resources/common/go-duration.ts';
 import type { Hook } from '../../protocol/backup-orders.ts';
 
 const SUFFIX = 'hook.backup.velero.io/';

@@ -6,10 +6,10 @@
 import { allUsersOf } from '../../../../../agents/cluster/common/volume-index.ts';
 import { deleteIfPresent, writeStatus } from '../../../../../agents/common/writes.ts';
 import { keyOf } from '../../../../client/keys.ts';
+import { goDurationMs } from '../../../../lib/duration.ts';
 import { hasCode, messageOf } from '../../../../lib/errors.ts';
 import { runInSharedBudget, type Steps as Work } from '../../../../lib/event-loop/time-budget.ts';
 import { isoSeconds } from '../../../../lib/iso-seconds.ts';
-import { goDurationMs } from '../../../../resources/common/go-duration.ts';
 import type { BackupRun, Step } from '../../kinds/backup-run.ts';
 import type { BackupSchedule } from '../../kinds/backup-schedule.ts';
 import { failedSteps, titleOf } from '../../kinds/run-steps.ts';

@@ -4,7 +4,7 @@ import { randomBytes } from 'node:crypto';
 import { type ApiClient, isRefusal, withPasteableAdvice } from '../../../../cli/api/client.ts';
 import { pasteableKubectl } from '../../../../cli/output.ts';
 import { hasCode, messageOf, SkeinError } from '../../../../lib/errors.ts';
-import { parseDurationMs } from '../../kinds/duration.ts';
+import { chaosDurationMs } from '../../kinds/duration.ts';
 import { ABORT_ANNOTATION, type GameDay } from '../../kinds/game-day.ts';
 import { progressLines } from './progress.ts';
 
@@ -133,7 +133,7 @@ function withOwnName(gameDay: GameDay): GameDay {
 }
 
 function longestFaultMs({ spec }: GameDay): number {
-  return Math.max(...spec.faults.map(({ spec }) => parseDurationMs(`${spec['duration']}`) ?? 0));
+  return Math.max(...spec.faults.map(({ spec }) => chaosDurationMs(`${spec['duration']}`) ?? 0));
 }
 
 function collectionOf({ metadata }: GameDay): string {

@@ -10,7 +10,7 @@ import type { Timer } from '../../../../lib/clock.ts';
 import { runInSharedBudget, type Steps } from '../../../../lib/event-loop/time-budget.ts';
 import { findCondition } from '../../../../resources/common/conditions.ts';
 import { sameJson } from '../../../../resources/common/equality.ts';
-import { parseDurationMs } from '../../kinds/duration.ts';
+import { chaosDurationMs } from '../../kinds/duration.ts';
 import type { ChosenTarget } from '../../kinds/experiment-record.ts';
 import {
   CHAOS_KINDS,
@@ -60,7 +60,7 @@ export function podTargeting(kind: PodFaultKind): Targeting<Spec> {
     targetsMayBeDown: false,
     plan: ({ spec: { action, duration } }) => ({
       course: action === 'pod-kill' || action === 'container-kill' ? 'instant' : 'lasting',
-      durationMs: duration ? parseDurationMs(duration) : undefined,
+      durationMs: duration ? chaosDurationMs(duration) : undefined,
     }),
     async choose(context, request) {
       for (const read of ['Pod', 'Node', 'Namespace', 'PodDisruptionBudget'] as const) {

@@ -2,7 +2,7 @@
 
 import { isoSeconds } from '../../../../lib/iso-seconds.ts';
 import { findCondition } from '../../../../resources/common/conditions.ts';
-import { parseDurationMs } from '../../kinds/duration.ts';
+import { chaosDurationMs } from '../../kinds/duration.ts';
 import type { ProbeResults } from '../../kinds/probes.ts';
 import type { RunVerdict } from '../../kinds/status.ts';
 import type {
@@ -29,7 +29,7 @@ export function decideStatusCheck(
   { results, nowMs }: { readonly results: ProbeResults; readonly nowMs: number },
 ): StartedStatus {
   const originMs = Date.parse(status.startTime);
-  const durationMs = parseDurationMs(spec.duration ?? '') ?? Infinity;
+  const durationMs = chaosDurationMs(spec.duration ?? '') ?? Infinity;
   const records = [...(status.records ?? [])];
   let { count = 0, missedTime } = status;
   let ending: Ending | undefined;

@@ -2,7 +2,7 @@
 
 import { deadlineStartMs } from '../../../../../agents/common/times.ts';
 import { isoSeconds } from '../../../../lib/iso-seconds.ts';
-import { parseDurationMs } from '../../kinds/duration.ts';
+import { chaosDurationMs } from '../../kinds/duration.ts';
 import type { Counters } from '../../kinds/injection.ts';
 import { isPaused, isPodFaultKind } from '../../kinds/kinds.ts';
 import { type TaskResult, targetsAfter } from '../../kinds/task.ts';
@@ -117,7 +117,7 @@ class Run {
     const step = this.#steps[index];
     if (step?.phase !== 'Running' || this.#abort !== undefined) return;
     const template = templateOf(this.#workflow, step);
-    const lastsMs = parseDurationMs(template.deadline ?? '') ?? Number.POSITIVE_INFINITY;
+    const lastsMs = chaosDurationMs(template.deadline ?? '') ?? Number.POSITIVE_INFINITY;
     const deadlineMs = deadlineStartMs(this.#workflow, step.startTime, this.#nowMs) + lastsMs;
     const endsAtMs = Math.min(deadlineMs, outerEndMs);
     this.#endsAtMs.set(index, endsAtMs);

@@ -2,7 +2,7 @@
 
 import type { HttpCounter } from '../../faults/http/http-fault.ts';
 import { httpPlan } from '../../faults/http/http-plan.ts';
-import { parseDurationMs } from '../../kinds/duration.ts';
+import { chaosDurationMs } from '../../kinds/duration.ts';
 import type { HttpChaosSpec } from '../../kinds/schemas/pod-faults.ts';
 import { withProxies } from './with-proxies.ts';
 
@@ -10,5 +10,5 @@ const COUNTERS: readonly HttpCounter[] = ['requestsAborted', 'requestsDelayed', 
 
 export const httpChaos = withProxies(COUNTERS, ({ lease, spec }, pod) => {
   const { delay = '0', ...fault } = spec.fault as HttpChaosSpec;
-  return httpPlan(lease, pod, { ...fault, delayMs: parseDurationMs(delay) ?? 0 });
+  return httpPlan(lease, pod, { ...fault, delayMs: chaosDurationMs(delay) ?? 0 });
 });

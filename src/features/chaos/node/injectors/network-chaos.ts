@@ -4,7 +4,7 @@ import type { Chance, Effect, TokenBucket } from '../../../../faults/network/eff
 import type { Flow, Peer, PodGroup } from '../../faults/network/placement.ts';
 import { applyPodFault, measurePodFault } from '../../faults/network/pod-fault.ts';
 import { renewNetworkFault } from '../../faults/network/tables.ts';
-import { parseDurationMs } from '../../kinds/duration.ts';
+import { chaosDurationMs } from '../../kinds/duration.ts';
 import type { TargetStatus } from '../../kinds/injection.ts';
 import { parsePercent, parseRate, withoutIgnored } from '../../kinds/network-chaos.ts';
 import type { NetworkChaosSpec } from '../../kinds/schemas/pod-faults.ts';
@@ -102,8 +102,8 @@ function chanceOf(text: string | undefined, correlation: string | undefined): Ch
 }
 
 function delayOf({ delay }: NetworkChaosSpec): Effect['delay'] {
-  const latencyMs = parseDurationMs(delay?.latency ?? '0') ?? 0;
-  const jitterMs = parseDurationMs(delay?.jitter ?? '0') ?? 0;
+  const latencyMs = chaosDurationMs(delay?.latency ?? '0') ?? 0;
+  const jitterMs = chaosDurationMs(delay?.jitter ?? '0') ?? 0;
   if (delay === undefined || latencyMs + jitterMs === 0) return undefined;
   const chance = chanceOf(delay.reorder?.reorder, delay.reorder?.correlation);
   const reorder = chance && { ...chance, gap: delay.reorder?.gap || 1 };

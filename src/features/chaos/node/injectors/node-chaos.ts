@@ -12,7 +12,7 @@ import type { NodeFault } from '../../faults/node/actions.ts';
 import { bootedAtMs } from '../../faults/node/clock.ts';
 import { standInFailure, startNodeFault } from '../../faults/node/start.ts';
 import { savedCounters } from '../../faults/saved-counters.ts';
-import { parseDurationMs } from '../../kinds/duration.ts';
+import { chaosDurationMs } from '../../kinds/duration.ts';
 import type { Counters, NodeOrder } from '../../kinds/injection.ts';
 import { drainNoteOf } from '../../kinds/node-chaos.ts';
 import type { NodeChaosSpec } from '../../kinds/schemas/node-chaos.ts';
@@ -115,7 +115,7 @@ function faultOf(
       return { action: 'shim', controlBlock, faults: { disk }, counter: 'diskWritesRefused' };
     }
     case 'clock-shift': {
-      const offsetMs = parseDurationMs(spec.timeOffset ?? '') ?? 0;
+      const offsetMs = chaosDurationMs(spec.timeOffset ?? '') ?? 0;
       if (controlBlock === undefined) return { action: 'clock', offsetMs };
       return { action: 'shim', controlBlock, faults: { clockOffsetMs: offsetMs } };
     }

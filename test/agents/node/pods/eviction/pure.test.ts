@@ -25,7 +25,6 @@ import {
 } from '../../../../../agents/node/pods/eviction/rank.ts';
 import {
   hardReservation,
-  readDuration,
   readThresholds,
   type Signal,
 } from '../../../../../agents/node/pods/eviction/thresholds.ts';
@@ -74,15 +73,10 @@ t.test('eviction: thresholds are read as a kubelet reads them', async (t) => {
   const capacity = { memoryBytes: 8 * GIB, diskBytes: 100 * GIB };
   t.same(hardReservation(thresholds, capacity), { memory: '100Mi', 'ephemeral-storage': '10Gi' });
   t.throws(() => readThresholds({ ...SETTINGS, soft: ['pid.available<100'] }), /grace period/);
-  t.same(['5m', '1h2s', '1.5s', '250ms', '5', '', 'm'].map(readDuration), [
-    300_000,
-    3_602_000,
-    1500,
-    250,
-    undefined,
-    undefined,
-    undefined,
-  ]);
+  for (const period of ['5', '', 'm', '-1s', '1d']) {
+    const softGracePeriod = [`memory.available=${period}`];
+    t.throws(() => readThresholds({ ...SETTINGS, softGracePeriod }), /expected periods/, period);
+  }
 });
 
 t.test(

@@ -2,7 +2,7 @@ import t, { type Test } from 'tap';
 import { decideWorkflow } from '../../../../../src/features/chaos/cluster/workflow/decide-workflow.ts';
 import type { ReadLog } from '../../../../../src/features/chaos/cluster/workflow/task-result.ts';
 import { runWorkflows } from '../../../../../src/features/chaos/cluster/workflow/workflow-controller.ts';
-import { parseDurationMs } from '../../../../../src/features/chaos/kinds/duration.ts';
+import { chaosDurationMs } from '../../../../../src/features/chaos/kinds/duration.ts';
 import {
   AUTHOR_ANNOTATION,
   INJECT_ANNOTATION,
@@ -160,7 +160,7 @@ t.test('workflow: whichever write the leader dies at, each step runs once', asyn
       [['pod-kill', 'pod-failure', 'pod-kill'], new Set(['Accomplished']), []],
       `write ${writes}`,
     );
-    t.ok((parseDurationMs(created[1].spec.duration) ?? 0) <= 20_000);
+    t.ok((chaosDurationMs(created[1].spec.duration) ?? 0) <= 20_000);
   }
 });
 
