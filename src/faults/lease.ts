@@ -21,7 +21,7 @@ import { messageOf, SkeinError } from '../lib/errors.ts';
 import { KeyedMutex } from '../lib/keyed-mutex.ts';
 import { type CommandOptions, runCommand } from '../lib/linux/command.ts';
 import { findProgram, searchPath } from '../lib/linux/find-program.ts';
-import { removeTree } from '../lib/linux/remove-tree.ts';
+import { removeTree, unmountAndRemoveTree } from '../lib/linux/remove-tree.ts';
 import { requireRoom, withRoom } from './companion-limit.ts';
 import {
   addStep,
@@ -95,7 +95,7 @@ export async function createLease(options: LeaseOptions): Promise<Lease> {
   const { id, ttlMs, durationMs = Infinity, undoTimeoutMs = 10_000 } = options;
   const runDirectory = options.runDirectory ?? LEASE_DIRECTORY;
   const draft = join(runDirectory, `.${id}`);
-  rmSync(draft, { recursive: true, force: true });
+  await removeTree(draft);
   for (const part of ['files', 'steps']) {
     mkdirSync(join(draft, part), { recursive: true, mode: 0o700 });
   }
@@ -293,7 +293,7 @@ export class Lease implements FaultLease {
     // still ending.
     const removed = join(dirname(this.#root), `.${this.id}.removed`);
     if (existsSync(this.#root)) renameSync(this.#root, removed);
-    await removeTree(removed);
+    await unmountAndRemoveTree(removed);
   }
 
   async #begin(

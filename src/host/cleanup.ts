@@ -32,6 +32,7 @@ import { removeProxyRules } from '../../agents/node/proxy/cleanup.ts';
 import { routeLocalhost } from '../../agents/node/proxy/kernel.ts';
 import { dataPaths } from '../data-directory/data-dir.ts';
 import { messageOf } from '../lib/errors.ts';
+import { removeTree } from '../lib/linux/remove-tree.ts';
 import type { Logger } from '../lib/logger.ts';
 import { ifMissing } from '../lib/missing-files.ts';
 import { kubeletDirOf } from '../settings/plugin-settings.ts';
@@ -162,15 +163,14 @@ export async function cleanUpHost(
 const deadline = (): AbortSignal => AbortSignal.timeout(CALL_DEADLINE_MS);
 
 async function removeExecRoot(nodeName: string): Promise<void> {
-  await rm(execRootOf(nodeName), { recursive: true, force: true });
+  await removeTree(execRootOf(nodeName));
   await rmdir(EXEC_ROOT).catch(() => {}); // Absent, or another node of this machine uses it.
 }
 
 async function removeKeptLogs(link: string): Promise<void> {
   for (const path of [formerLogsLink(link), link]) {
     const directory = await readlink(path).catch(ifMissing(''));
-    if (basename(directory).startsWith(keptLogsName('')))
-      await rm(directory, { recursive: true, force: true });
+    if (basename(directory).startsWith(keptLogsName(''))) await removeTree(directory);
     await rm(path, { force: true });
   }
 }

@@ -1,9 +1,9 @@
 /** Ends the containers of a node whose pod agent does not run: for a reset, and a change of runtime. */
 
-import { rm } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import { nodeFilter, ownedBy } from '../../agents/node/pods/common/labels.ts';
 import type { ContainerRuntime, ContainerSummary } from '../../agents/node/pods/ports.ts';
+import { removeTree } from '../lib/linux/remove-tree.ts';
 import { LOG_DIRECTORY } from './host-logs.ts';
 
 const CALL_DEADLINE_MS = 30_000;
@@ -44,6 +44,6 @@ export async function removeContainers(runtime: ContainerRuntime, nodeName: stri
   for (const outcome of outcomes) if (outcome.status === 'rejected') throw outcome.reason;
   for (const pod of all.flatMap(({ labels }) => ownedBy(labels) ?? [])) {
     const name = basename(`${pod.podNamespace}_${pod.podName}_${pod.podUid}`);
-    await rm(join(LOG_DIRECTORY, 'pods', name), { recursive: true, force: true });
+    await removeTree(join(LOG_DIRECTORY, 'pods', name));
   }
 }

@@ -11,7 +11,7 @@ import {
 import { holdsLostWrites, maybeKeepRefusedLog } from '../data-directory/former-files.ts';
 import { clearMachineRecord, readMachineRecord } from '../data-directory/machine-record.ts';
 import { messageOf, SkeinError } from '../lib/errors.ts';
-import { removeTree, unmountBelow } from '../lib/linux/remove-tree.ts';
+import { unmountAndRemoveTree, unmountBelow } from '../lib/linux/remove-tree.ts';
 import type { Logger } from '../lib/logger.ts';
 import type { NodeConfig } from '../settings/settings.ts';
 import { cleanUpHost } from './cleanup.ts';
@@ -92,7 +92,7 @@ export async function resetNode(
         failures.push(error);
       }
       if (strict && failures.length > 0) return failures;
-      await removeTree(paths.root);
+      await unmountAndRemoveTree(paths.root);
     }
   } finally {
     await lock.release();
@@ -105,6 +105,6 @@ export async function resetNode(
 async function removeEntries(path: string, except: readonly string[]): Promise<void> {
   for (const entry of await readdir(path, { withFileTypes: true })) {
     if (except.includes(entry.name) || holdsLostWrites(path, entry.name)) continue;
-    await (entry.isDirectory() ? removeTree : rm)(`${path}/${entry.name}`);
+    await (entry.isDirectory() ? unmountAndRemoveTree : rm)(`${path}/${entry.name}`);
   }
 }

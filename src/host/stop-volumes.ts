@@ -10,7 +10,7 @@ import { abortableWait } from '../lib/async.ts';
 import { runCommand } from '../lib/linux/command.ts';
 import { fileCall } from '../lib/linux/file-call.ts';
 import { pointsWithin, readMounts } from '../lib/linux/mounts.ts';
-import { removeTree } from '../lib/linux/remove-tree.ts';
+import { unmountAndRemoveTree } from '../lib/linux/remove-tree.ts';
 import { ifMissing } from '../lib/missing-files.ts';
 
 const FLUSH_MS = 10_000;
@@ -37,7 +37,7 @@ export async function stopVolumes(directory: string, flushMs: number = FLUSH_MS)
   await flushed;
   const left = [...(await points()), ...pointsWithin(await readMounts(), RUN_DIRECTORY)];
   for (const point of left) await unmount(point);
-  await removeTree(RUN_DIRECTORY);
+  await unmountAndRemoveTree(RUN_DIRECTORY);
 }
 
 async function endSession(name: string): Promise<void> {

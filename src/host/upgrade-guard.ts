@@ -8,6 +8,7 @@ import { readFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { SkeinError } from '../lib/errors.ts';
 import { runCommand } from '../lib/linux/command.ts';
+import { removeTree } from '../lib/linux/remove-tree.ts';
 import { exists, ifMissing } from '../lib/missing-files.ts';
 
 export type System = {
@@ -80,7 +81,7 @@ export class GuardFiles {
   async removeAll(): Promise<void> {
     await this.removeUnit();
     await rm(this.path('state'), { force: true });
-    await rm(this.path(), { recursive: true, force: true });
+    await removeTree(this.path());
   }
 
   async removeUnit(): Promise<void> {

@@ -3,10 +3,11 @@
  * host, the started processes.
  */
 
-import { mkdir, readdir, readFile, rm, rmdir } from 'node:fs/promises';
+import { mkdir, readdir, readFile, rmdir } from 'node:fs/promises';
 import type { ProcessId } from '../faults/signals.ts';
 import { messageOf, SkeinError } from '../lib/errors.ts';
 import { type FileLock, lockFile } from '../lib/linux/file-lock.ts';
+import { removeTree } from '../lib/linux/remove-tree.ts';
 import { ifMissing } from '../lib/missing-files.ts';
 import { removePrivateFile, writePrivateFile } from '../lib/private-file.ts';
 import { type FurtherCluster, withClusters } from './cluster-plan.ts';
@@ -222,12 +223,12 @@ export async function removeLab(name: string): Promise<void> {
   checkLabName(name);
   const directory = `${labRoot()}/${name}`;
   const state = stateFile(name);
-  const all = { recursive: true, force: true, maxRetries: 5, retryDelay: 200 } as const;
+  const options = { retries: 5 };
   for (const entry of await readdir(directory).catch(() => [])) {
     const path = `${directory}/${entry}`;
-    if (path !== state) await rm(path, all);
+    if (path !== state) await removeTree(path, options);
   }
-  await rm(directory, all);
+  await removeTree(directory, options);
 }
 
 /** Deletes a lab without a state: its creation or its removal was interrupted. */

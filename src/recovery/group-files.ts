@@ -11,6 +11,7 @@ import { createFileStorage } from '../consensus/file-storage.ts';
 import { bootstrapGroup } from '../consensus/open-state.ts';
 import { SkeinError } from '../lib/errors.ts';
 import { invariant } from '../lib/invariant.ts';
+import { removeTree } from '../lib/linux/remove-tree.ts';
 import { syncDirectory, writePrivateFile } from '../lib/private-file.ts';
 import { type Command, encodeCommand, TRANSACTION_ITEMS_MAX } from '../store/commands.ts';
 import type { StoreState } from '../store/state.ts';
@@ -108,7 +109,7 @@ export async function writeGroup(
 export async function clearAttempt(root: string, inUse: string | undefined): Promise<void> {
   const name = await attemptIn(root);
   if (name === undefined) return;
-  if (name !== inUse) await rm(`${root}/${name}`, { recursive: true, force: true });
+  if (name !== inUse) await removeTree(`${root}/${name}`);
   await rm(`${root}/${ATTEMPT}`);
 }
 

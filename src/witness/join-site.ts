@@ -3,10 +3,11 @@
  * the witness.
  */
 
-import { mkdir, rm } from 'node:fs/promises';
+import { mkdir } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { OUR_LEVELS } from '../consensus/versions.ts';
 import { hasCode, messageOf, SkeinError } from '../lib/errors.ts';
+import { removeTree } from '../lib/linux/remove-tree.ts';
 import { syncDirectory } from '../lib/private-file.ts';
 import { VERSION } from '../lib/version.ts';
 import { parseWitnessGrant, type WitnessRequest } from '../membership/witness-protocol.ts';
@@ -56,7 +57,7 @@ export async function joinSite(
     return saved;
   } catch (error) {
     await mesh?.stop();
-    await rm(directory, { recursive: true, force: true });
+    await removeTree(directory);
     throw error;
   } finally {
     https?.release();

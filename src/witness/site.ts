@@ -4,11 +4,11 @@
  */
 
 import { EventEmitter } from 'node:events';
-import { rm } from 'node:fs/promises';
 import { basename } from 'node:path';
 import type { SiteReport } from '../control/witness-types.ts';
 import { backoffMs } from '../lib/backoff.ts';
 import { hasCode, messageOf, SkeinError } from '../lib/errors.ts';
+import { removeTree } from '../lib/linux/remove-tree.ts';
 import { defaultAdvertiseAddress, watchAddress } from '../settings/default-address.ts';
 import { type GivenSettings, rejoinRemedy, type SavedSite, sitePaths } from './site-file.ts';
 import { type SiteComponents, type SiteEnd, SiteRun } from './site-run.ts';
@@ -136,7 +136,7 @@ export class Site {
       await run?.stop();
     }
     if (end.kind !== 'removed') return;
-    await rm(sitePaths(this.#directory).log, { recursive: true, force: true });
+    await removeTree(sitePaths(this.#directory).log);
   }
 
   async #end(why: string): Promise<void> {

@@ -4,11 +4,12 @@
  */
 
 import { randomBytes } from 'node:crypto';
-import { readdir, rm } from 'node:fs/promises';
+import { readdir } from 'node:fs/promises';
 import { createServer } from 'node:net';
 import type { BlobRequest, OpenBlob } from '../contracts/blobs.ts';
 import type { SiteReport } from '../control/witness-types.ts';
 import { messageOf, SkeinError } from '../lib/errors.ts';
+import { removeTree } from '../lib/linux/remove-tree.ts';
 import { exists, ifMissing } from '../lib/missing-files.ts';
 import type { JoinToken } from '../mesh/join-token.ts';
 import { settingOf } from '../settings/config.ts';
@@ -247,8 +248,8 @@ export class Sites {
     await this.#sites.get(id)?.stop();
     // Delete the log first. If a crash then leaves `site.json` without its log, the site cannot
     // start again.
-    await rm(sitePaths(this.#pathOf(id)).log, { recursive: true, force: true });
-    await rm(this.#pathOf(id), { recursive: true, force: true });
+    await removeTree(sitePaths(this.#pathOf(id)).log);
+    await removeTree(this.#pathOf(id));
     this.#sites.delete(id);
     this.#unreadable.delete(id);
   }

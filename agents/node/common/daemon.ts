@@ -17,6 +17,7 @@ import {
   type ProcessStat,
   parseProcessStat,
 } from '../../../src/lib/linux/process-stat.ts';
+import { removeTree } from '../../../src/lib/linux/remove-tree.ts';
 import { PROCESS_NICE } from '../../../src/lib/linux/thread-priority.ts';
 
 export type DaemonCommand = {
@@ -128,7 +129,7 @@ export class Daemon {
   /** Ends program and supervisor (SIGTERM, later SIGKILL) and removes the directory. Idempotent. */
   async stop(): Promise<void> {
     await this.#terminate();
-    await rm(this.directory, { recursive: true, force: true, maxRetries: 3 });
+    await removeTree(this.directory, { retries: 3 });
   }
 
   /**
@@ -202,7 +203,7 @@ export async function stopDaemons(runDirectory: string = RUN_DIRECTORY): Promise
   if (!existsSync(runDirectory)) return;
   const names = await readdir(runDirectory);
   await Promise.all(names.map((name) => new Daemon(name, runDirectory).stop()));
-  await rm(runDirectory, { recursive: true, force: true });
+  await removeTree(runDirectory);
 }
 
 function signal(pid: number, name: NodeJS.Signals): void {

@@ -9,6 +9,7 @@ import { SkeinError } from '../../../src/lib/errors.ts';
 import { runYielding } from '../../../src/lib/event-loop/time-budget.ts';
 import { runCommand } from '../../../src/lib/linux/command.ts';
 import { findProgram } from '../../../src/lib/linux/find-program.ts';
+import { removeTree } from '../../../src/lib/linux/remove-tree.ts';
 import { TokenBucket } from '../../../src/lib/token-bucket.ts';
 import { Daemon } from '../common/daemon.ts';
 import { ALIAS_FILE, CONFIG_FILE, controlConfig } from './unbound-config.ts';
@@ -120,7 +121,7 @@ export class Unbound {
   /** Stops Unbound and removes its files. */
   async remove(): Promise<void> {
     await this.#daemon.stop();
-    await rm(this.directory, { recursive: true, force: true });
+    await removeTree(this.directory);
   }
 
   get #inSyncPath(): string {

@@ -10,13 +10,13 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 
 /**
- * The script of the process that removes the directory when its standard input closes. `removeTree`
- * does not delete through a mount that a test has left.
+ * The script of the process that removes the directory when its standard input closes. It does not
+ * delete through a mount that a test has left.
  */
 const JANITOR = `
-  const { removeTree } = await import(process.argv[1]);
+  const { unmountAndRemoveTree } = await import(process.argv[1]);
   await process.stdin.toArray();
-  await removeTree(process.argv[2]);`;
+  await unmountAndRemoveTree(process.argv[2]);`;
 const REMOVE_TREE = import.meta.resolve('../../../src/lib/linux/remove-tree.ts');
 
 /**

@@ -3,7 +3,7 @@
  * One process serves all requests, with the server's whole Status and its warnings.
  */
 
-import { mkdtemp, rm } from 'node:fs/promises';
+import { mkdtemp } from 'node:fs/promises';
 import type { IncomingMessage } from 'node:http';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -13,6 +13,7 @@ import { messageOf, SkeinError } from '../../lib/errors.ts';
 import { parseJson } from '../../lib/exact-json.ts';
 import { jsonOrUndefined } from '../../lib/json-or-undefined.ts';
 import { startProgram } from '../../lib/linux/program.ts';
+import { removeTree } from '../../lib/linux/remove-tree.ts';
 import { http } from '../../lib/node-http.ts';
 import { type ApiAnswer, type ApiRequest, pathWithQuery, type Transport } from './client.ts';
 import { KUBECTL_MS, type KubeconfigFlags, kubectlCommand, readContext } from './kubectl.ts';
@@ -69,7 +70,7 @@ export async function startProxy(flags: KubeconfigFlags): Promise<KubectlProxy> 
   const close = async () => {
     kubectl.kill();
     await kubectl.ended;
-    await rm(folder, { recursive: true, force: true });
+    await removeTree(folder);
   };
   const timer = setTimeout(kubectl.kill, KUBECTL_MS);
   const listens = await new Promise<boolean>((resolve) => {

@@ -1,11 +1,12 @@
 /** Whether an installed crun would do as the OCI runtime: its known faults, and a trial under Docker. */
 
-import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
+import { mkdtemp, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import type {
   DockerInfo,
   TrialContainer,
 } from '../../../agents/node/pods/runtime/daemon-queries.ts';
+import { removeTree } from '../../lib/linux/remove-tree.ts';
 import { tryProgram } from './try-program.ts';
 
 export type Crun = { readonly path: string; readonly version: string };
@@ -70,7 +71,7 @@ export async function tryCrun(
     await tryProgram(crun.path, [...flags, 'delete', '--force', name]);
     return trial.complaint;
   } finally {
-    await rm(bundle, { recursive: true, force: true });
+    await removeTree(bundle);
   }
 }
 

@@ -1,7 +1,8 @@
 /** Keeps the logs, data, history and journal of a run that has failed. */
 
-import { cp, mkdir, rm, rmdir, writeFile } from 'node:fs/promises';
+import { cp, mkdir, rmdir, writeFile } from 'node:fs/promises';
 import { messageOf } from '../../lib/errors.ts';
+import { removeTree } from '../../lib/linux/remove-tree.ts';
 import { exists } from '../../lib/missing-files.ts';
 import type { LabCluster } from '../cluster.ts';
 import type { History } from './history.ts';
@@ -53,7 +54,7 @@ export async function concludeRun(
     await writeFile(`${directory}/verdict.json`, `${JSON.stringify(verdict, null, 2)}\n`);
     return { verdict, kept: directory };
   }
-  await rm(directory, { recursive: true });
+  await removeTree(directory);
   // Another run may have put its evidence into the new directory meanwhile.
   if (firstCreated !== directory) await rmdir(below).catch(() => {});
   return { verdict, kept: undefined };

@@ -3,10 +3,11 @@
  * sequence from a seed; then healing, an audit, and a verdict.
  */
 
-import { mkdtemp, rm, writeFile } from 'node:fs/promises';
+import { mkdtemp, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { systemClock } from '../../lib/clock.ts';
 import { messageOf } from '../../lib/errors.ts';
+import { removeTree } from '../../lib/linux/remove-tree.ts';
 import { seededRandom } from '../../lib/random.ts';
 import { longStalls } from '../access.ts';
 import { LabCluster } from '../cluster.ts';
@@ -98,7 +99,7 @@ async function loadImage(name: string): Promise<void> {
     await writeFile(`${directory}/image.tar`, await buildWorkImage());
     await labLoadImage(name, `${directory}/image.tar`, quiet);
   } finally {
-    await rm(directory, { recursive: true });
+    await removeTree(directory);
   }
 }
 

@@ -3,9 +3,10 @@
  * The program never learns the real proxy: it gets one on loopback (program-proxy.ts).
  */
 
-import { chmod, mkdtemp, rm, writeFile } from 'node:fs/promises';
+import { chmod, mkdtemp, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { removeTree } from '../linux/remove-tree.ts';
 import { errorOfAnswer } from './answers.ts';
 import { machineAuthorities } from './machine-authorities.ts';
 import { OutboundError, verdictOf } from './outbound-error.ts';
@@ -101,7 +102,7 @@ export async function withProgramAccess<T>(
     return await run(access.environment(path), access);
   } finally {
     access?.close();
-    await rm(folder, { recursive: true, force: true });
+    await removeTree(folder);
   }
 }
 

@@ -1,7 +1,7 @@
 /** Moves the files of a node that has accepted an offer from its former cluster to the recovered one. */
 
 import { existsSync } from 'node:fs';
-import { rename, rm } from 'node:fs/promises';
+import { rename } from 'node:fs/promises';
 import {
   type ClusterFile,
   type DataPaths,
@@ -14,6 +14,7 @@ import { type ReturnFile, returnFilePath } from '../../data-directory/return-fil
 import { sleep } from '../../lib/async.ts';
 import type { Clock } from '../../lib/clock.ts';
 import { messageOf, SkeinError } from '../../lib/errors.ts';
+import { removeTree } from '../../lib/linux/remove-tree.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { removePrivateFile, syncDirectory } from '../../lib/private-file.ts';
 import { parseOffer, type ReturnOffer } from '../../membership/return-offer.ts';
@@ -136,7 +137,7 @@ async function finish({ paths, kept, offer, onStep }: Return): Promise<void> {
  * holds only copies, so it can be deleted.
  */
 async function abandon({ paths, kept }: Return): Promise<void> {
-  await rm(kept, { recursive: true, force: true });
+  await removeTree(kept);
   await removePrivateFile(nextIdentity(paths));
   await removePrivateFile(returnFilePath(paths.root));
 }

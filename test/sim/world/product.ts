@@ -126,6 +126,7 @@ const SHIMS: readonly {
   { of: 'node:fs/promises', under: 'agents/node/pods/', by: '../agents/shims/files.ts' },
   { of: 'node:fs/promises', under: 'src/lib/decode-text.ts', by: '../agents/shims/files.ts' },
   { of: 'node:fs/promises', under: 'src/lib/linux/open-entry.ts', by: '../agents/shims/files.ts' },
+  { of: 'node:fs/promises', under: 'src/lib/linux/remove-tree.ts', by: '../agents/shims/trees.ts' },
   { of: 'node:os', under: 'agents/node/pods/', by: '../agents/shims/os.ts' },
   { of: 'node:os', under: 'src/membership/', by: '../agents/shims/os.ts' },
   { of: 'node:os', under: 'src/settings/', by: '../agents/shims/os.ts' },

@@ -144,13 +144,13 @@ export class Hierarchies {
    */
   async remove(path: string): Promise<void> {
     if ((await this.version()) === 2) {
-      await removeTree(join(this.#base, path));
+      await removeCgroup(join(this.#base, path));
       return;
     }
     const entries = await readdir(this.#base, { withFileTypes: true });
     // Skip symbolic links, such as cpu for cpu,cpuacct.
     const trees = entries.filter((entry) => entry.isDirectory());
-    await Promise.all(trees.map(({ name }) => removeTree(join(this.#base, name, path))));
+    await Promise.all(trees.map(({ name }) => removeCgroup(join(this.#base, name, path))));
   }
 
   async #processes(path: string): Promise<string[]> {
@@ -206,11 +206,11 @@ function maybeKill(pid: number): boolean {
 }
 
 /** Removes a group, deepest first: the kernel removes only what is empty. */
-async function removeTree(directory: string): Promise<void> {
+async function removeCgroup(directory: string): Promise<void> {
   const entries = await readdir(directory, { withFileTypes: true }).catch(() => undefined);
   if (entries === undefined) return;
   for (const entry of entries) {
-    if (entry.isDirectory()) await removeTree(join(directory, entry.name));
+    if (entry.isDirectory()) await removeCgroup(join(directory, entry.name));
   }
   for (let tries = 1; ; tries++) {
     try {

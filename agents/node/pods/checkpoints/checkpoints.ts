@@ -7,6 +7,7 @@
 import { mkdir, readdir, readFile, rename, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { messageOf } from '../../../../src/lib/errors.ts';
+import { removeTree } from '../../../../src/lib/linux/remove-tree.ts';
 import type { Logger } from '../../../../src/lib/logger.ts';
 import type {
   ConfigMap,
@@ -104,7 +105,7 @@ export class Checkpoints {
   /** Removes the pod's directory. */
   async remove(uid: string): Promise<void> {
     this.#written.delete(uid);
-    await this.#serialize(uid, () => rm(this.#directory(uid), { recursive: true, force: true }));
+    await this.#serialize(uid, () => removeTree(this.#directory(uid)));
   }
 
   async #serialize(uid: string, work: () => Promise<unknown>): Promise<void> {

@@ -7,9 +7,11 @@ import {
   existsSync,
   mkdirSync,
   openSync,
+  readdirSync,
   readFileSync,
   readSync,
   renameSync,
+  rmdirSync,
   rmSync,
   writeFileSync,
 } from 'node:fs';
@@ -187,7 +189,11 @@ export class ProcessWatchdogs implements Watchdogs {
 
   stop(pod: LeasedPod): void {
     this.#prepared.delete(pod.uid);
-    rmSync(this.#directoryOf(pod), { recursive: true, force: true });
+    // Synchronous, so that no deadline is written meanwhile. The directory holds only files.
+    const directory = this.#directoryOf(pod);
+    if (!existsSync(directory)) return;
+    for (const name of readdirSync(directory)) rmSync(join(directory, name), { force: true });
+    rmdirSync(directory);
   }
 
   /** Stops the recorded watchdogs, and removes their common directory if it is empty then. */

@@ -20,6 +20,7 @@ import { SkeinError } from '../../../../src/lib/errors.ts';
 import { KeyedMutex } from '../../../../src/lib/keyed-mutex.ts';
 import { runCommand } from '../../../../src/lib/linux/command.ts';
 import { fileCall } from '../../../../src/lib/linux/file-call.ts';
+import { removeTree } from '../../../../src/lib/linux/remove-tree.ts';
 import { ifMissing } from '../../../../src/lib/missing-files.ts';
 import { LABEL } from '../common/labels.ts';
 import type { ImageInfo } from '../ports.ts';
@@ -99,7 +100,7 @@ export class ImageVolumes {
       const directory = join(this.#images, basename(name, PARTIAL));
       if (!linked.has(directory)) await this.#removeUnlessLinked(directory);
     }
-    await rm(pod, { recursive: true, force: true });
+    await removeTree(pod);
   }
 
   /** The uids of pods that have image volumes. */
@@ -175,9 +176,7 @@ export class ImageVolumes {
   async #removePartial(directory: string): Promise<void> {
     if (!existsSync(directory + PARTIAL)) return;
     await this.#deps.store.endExport(imageOf(directory), AbortSignal.timeout(REMOVE_DEADLINE_MS));
-    await runCommand('rm', ['-rf', '--one-file-system', directory + PARTIAL], {
-      deadlineMs: FILES_DEADLINE_MS,
-    });
+    await removeTree(directory + PARTIAL, { deadlineMs: FILES_DEADLINE_MS });
   }
 
   /**

@@ -19,6 +19,7 @@ import {
   writeFile,
 } from 'node:fs/promises';
 import { join } from 'node:path';
+import { removeTree } from '../../../../src/lib/linux/remove-tree.ts';
 
 export type VolumeFile = {
   readonly data: Uint8Array;
@@ -88,7 +89,7 @@ async function linkNames(directory: string, payload: Payload, shown: string): Pr
     if (name === DATA || name === shown || wanted.has(name)) continue;
     // Keep real directories: such a directory is a subPath created before its key existed.
     if (!name.startsWith('..') && !entry.isSymbolicLink()) continue;
-    await rm(join(directory, name), { recursive: true, force: true });
+    await removeTree(join(directory, name));
   }
 }
 

@@ -4,11 +4,12 @@
  * or submodules, and only over HTTP(S) and git://. The files are then copied into the volume.
  */
 
-import { chmod, chown, mkdir, mkdtemp, readdir, rename, rm } from 'node:fs/promises';
+import { chmod, chown, mkdir, mkdtemp, readdir, rename } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { messageOf } from '../../../../src/lib/errors.ts';
 import { attemptCommand, runCommand } from '../../../../src/lib/linux/command.ts';
+import { removeTree } from '../../../../src/lib/linux/remove-tree.ts';
 import { exists } from '../../../../src/lib/missing-files.ts';
 import {
   inspectionRemedy,
@@ -69,7 +70,7 @@ export async function setUpGitRepo(
   const next = `${path}.next`;
   try {
     const clone = await cloneTo(tempDir, source, signal);
-    await rm(next, { recursive: true, force: true });
+    await removeTree(next);
     const target = join(next, source.directory || clone);
     await mkdir(dirname(target), { recursive: true });
     // The copy is owned by root; symlinks are not followed.
@@ -85,7 +86,7 @@ export async function setUpGitRepo(
     signal.throwIfAborted();
     return withoutSecrets(messageOf(error));
   } finally {
-    await rm(tempDir, { recursive: true, force: true });
+    await removeTree(tempDir);
   }
 }
 

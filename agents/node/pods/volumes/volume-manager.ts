@@ -1,9 +1,10 @@
 /** The volume manager: sets up, refreshes and tears down the volumes of this node's pods. */
 
-import { access, chmod, mkdir, rm } from 'node:fs/promises';
+import { access, chmod, mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { hasCode, messageOf } from '../../../../src/lib/errors.ts';
 import { KeyedMutex } from '../../../../src/lib/keyed-mutex.ts';
+import { removeTree } from '../../../../src/lib/linux/remove-tree.ts';
 import type { Logger } from '../../../../src/lib/logger.ts';
 import { REPLICATED_DRIVER } from '../../../../src/resources/storage/replicated/replicated-volume.ts';
 import type { Pod, Volume } from '../../../common/kinds.ts';
@@ -247,8 +248,8 @@ export class VolumeManager {
     await this.#deps.imageVolumes?.release(podUid);
     const directory = join(this.#root, 'pods', podUid, 'volumes');
     await this.#deps.mounter.unmountBelow(directory);
-    await rm(directory, { recursive: true, force: true });
-    await rm(join(this.#memory(), podUid), { recursive: true, force: true });
+    await removeTree(directory);
+    await removeTree(join(this.#memory(), podUid));
   }
 
   /** The uids of pods that have volume state on the node, for the cleanup of orphans. */

@@ -7,6 +7,7 @@ import type { Reconciler } from '../../../../src/client/reconciler.ts';
 import type { ReconcileResult } from '../../../../src/client/types.ts';
 import { KeyedMutex } from '../../../../src/lib/keyed-mutex.ts';
 import { runCommand } from '../../../../src/lib/linux/command.ts';
+import { requireUnmounted } from '../../../../src/lib/linux/remove-tree.ts';
 import { exists, ifMissing } from '../../../../src/lib/missing-files.ts';
 import { syncDirectory, writePrivateFile } from '../../../../src/lib/private-file.ts';
 import { KEEP_MS_DEFAULT } from '../../../../src/resources/core/volumes/retention.ts';
@@ -17,7 +18,7 @@ import type { DeletedLocalVolume } from '../../../common/local-volume-report.ts'
 import type { NodeAgentContext } from '../../common/node-agent.ts';
 import { DELETED_DIRECTORY } from '../../common/volume-directory.ts';
 import type { KeptData, VolumeDisk } from '../../common/volume-disk.ts';
-import { removeTree, requireUnmounted } from '../remove-tree.ts';
+import { removeVolumeData } from '../remove-volume-data.ts';
 import { isOwnName, needsData } from './provisioning.ts';
 
 type Deps = NodeAgentContext & { readonly disk: VolumeDisk };
@@ -131,7 +132,7 @@ export class DeletedVolumes {
     if (!(await exists(path))) {
       this.#entries.delete(name);
       this.#countdown.forget(name);
-      await removeTree(path + PARTIAL, signal);
+      await removeVolumeData(path + PARTIAL, signal);
       await rm(`${path}.json`, { force: true });
       disk.changed();
       return { kind: 'done' };
@@ -164,7 +165,7 @@ export class DeletedVolumes {
     if (needsData(volume, nodeName) || !(await exists(path))) return false;
     await move(path, path + PARTIAL);
     this.#entries.delete(name);
-    await removeTree(path + PARTIAL, signal);
+    await removeVolumeData(path + PARTIAL, signal);
     log.info({ volume: name }, 'removed the data of a deleted volume');
     return true;
   }

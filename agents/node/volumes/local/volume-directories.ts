@@ -2,7 +2,7 @@
 
 import { chmod, mkdir, rmdir } from 'node:fs/promises';
 import { invariant } from '../../../../src/lib/invariant.ts';
-import { removeTree } from '../remove-tree.ts';
+import { removeVolumeData } from '../remove-volume-data.ts';
 import { isOwnName } from './provisioning.ts';
 
 /** Containers may run as any user; the root directory keeps the host's users out. */
@@ -35,7 +35,7 @@ export class VolumeDirectories {
 
   /** Removes the directory with its data. Rejects while anything is mounted below it. */
   async remove(name: string, signal: AbortSignal): Promise<void> {
-    await removeTree(this.pathOf(name), signal);
+    await removeVolumeData(this.pathOf(name), signal);
   }
 
   /** Removes the directory if it is empty. */

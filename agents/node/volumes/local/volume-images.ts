@@ -1,11 +1,12 @@
 /** The data of local volumes whose size is enforced: <root>/<name>/{image,volume.json,mount}. */
 
-import { mkdir, readdir, readFile, realpath, rename, rm, stat } from 'node:fs/promises';
+import { mkdir, readdir, readFile, realpath, rename, stat } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import type { ObjectKey } from '../../../../src/client/types.ts';
 import { invariant } from '../../../../src/lib/invariant.ts';
 import { KeyedMutex } from '../../../../src/lib/keyed-mutex.ts';
 import { runCommand } from '../../../../src/lib/linux/command.ts';
+import { removeTree } from '../../../../src/lib/linux/remove-tree.ts';
 import { exists, ifMissing } from '../../../../src/lib/missing-files.ts';
 import { syncDirectory, writePrivateFile } from '../../../../src/lib/private-file.ts';
 import type { SizedSpec } from '../../../../src/resources/storage/sized-local.ts';
@@ -150,7 +151,7 @@ export class VolumeImages {
 
   /** Removes what an interrupted `create` or `remove` has left. */
   removePartial(name: string): Promise<void> {
-    return rm(this.#directoryOf(name) + PARTIAL, { recursive: true, force: true });
+    return removeTree(this.#directoryOf(name) + PARTIAL);
   }
 
   /**

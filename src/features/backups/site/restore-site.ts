@@ -1,12 +1,13 @@
 /** `skein restore --repository`: the part of a site's restore that precedes the first node's start. */
 
 import { randomUUID } from 'node:crypto';
-import { mkdtemp, readdir, readFile, rm } from 'node:fs/promises';
+import { mkdtemp, readdir, readFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { messageOf, SkeinError } from '../../../lib/errors.ts';
 import { invariant } from '../../../lib/invariant.ts';
 import { isoSeconds } from '../../../lib/iso-seconds.ts';
+import { removeTree } from '../../../lib/linux/remove-tree.ts';
 import { type Restored, type RestoreOptions, restoreOpened } from '../../../recovery/restore.ts';
 import { type Credentials, parseAccess } from '../restic/access.ts';
 import { chooseRun, type WantedRun } from '../restic/choose-run.ts';
@@ -96,6 +97,6 @@ async function withRestic<T>(
     return await work(new Restic(access, options), access);
   } finally {
     ended.abort();
-    await rm(scratchDir, { recursive: true, force: true });
+    await removeTree(scratchDir);
   }
 }

@@ -1,6 +1,5 @@
 /** Carries the orders and data of Restores over the mesh. The task code is loaded at first use. */
 
-import { rm } from 'node:fs/promises';
 import * as v from 'valibot';
 import { askPeer } from '../../../actors/messages/message.ts';
 import type { Client } from '../../../client/types.ts';
@@ -8,6 +7,7 @@ import type { ControlRoutes } from '../../../control/server.ts';
 import { readBytes, serveBytes } from '../../../extension/byte-stream.ts';
 import type { LeaderHost, NodeBasics, NodeHost, NodeImages } from '../../../extension/host.ts';
 import { SkeinError } from '../../../lib/errors.ts';
+import { removeTree } from '../../../lib/linux/remove-tree.ts';
 import { peerOfNode, readAllNodes } from '../../../membership/members.ts';
 import { RESTORER } from '../../../resources/storage/restored-claims.ts';
 import { repositoryOf } from '../kinds/repository-of.ts';
@@ -86,7 +86,7 @@ async function loadReader({ paths }: NodeBasics, { client, images }: Replica): P
   const { Reader } = await import('../node/restores/reader.ts');
   const { readNamespace } = await import('../state/read-namespace.ts');
   const scratchDir = `${paths.root}/restores`;
-  await rm(scratchDir, { recursive: true, force: true });
+  await removeTree(scratchDir);
   return new Reader(
     {
       client: client

@@ -1,12 +1,13 @@
 /** Lets the program `diff` compare the two texts of an object. */
 
 import { execFile } from 'node:child_process';
-import { mkdtemp, rm, writeFile } from 'node:fs/promises';
+import { mkdtemp, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { SkeinError } from '../../../lib/errors.ts';
 import { findProgram } from '../../../lib/linux/find-program.ts';
+import { removeTree } from '../../../lib/linux/remove-tree.ts';
 import type { ObjectChange } from './object-changes.ts';
 
 const DEADLINE_MS = 60_000;
@@ -52,6 +53,6 @@ async function runDiff(before: string, after: string): Promise<string> {
     if (code === 1) return stdout;
     throw new SkeinError('command-failed', `diff failed: ${stderr?.trim() || cause}`, { cause });
   } finally {
-    await rm(cwd, { recursive: true, force: true });
+    await removeTree(cwd);
   }
 }

@@ -15,6 +15,7 @@ import type { Informer, KindName, ReconcileResult } from '../../../client/types.
 import { objectApiPort } from '../../../extension/object-api-port.ts';
 import { goDurationMs } from '../../../lib/duration.ts';
 import { TimeBudget } from '../../../lib/event-loop/time-budget.ts';
+import { removeTree } from '../../../lib/linux/remove-tree.ts';
 import { Slots } from '../../../lib/slots.ts';
 import { type BundleComponents, bundlePorts, type Grant, grantOf } from '../../fleet/index.ts';
 import type { Git } from '../checkout/types.ts';
@@ -81,11 +82,11 @@ export async function runGit(context: ControllerContext, ports: GitPorts): Promi
   // The cache lasts for one term of leadership. A node that no longer leads would not learn that a
   // GitRepository was deleted, and would keep its download forever.
   const cacheFolder = `${ports.cacheFolder}/${context.term}`;
-  await rm(ports.cacheFolder, { recursive: true, force: true });
+  await removeTree(ports.cacheFolder);
   try {
     await new Repositories(context, { ...ports, cacheFolder }).stopped;
   } finally {
-    await rm(cacheFolder, { recursive: true, force: true });
+    await removeTree(cacheFolder);
   }
 }
 

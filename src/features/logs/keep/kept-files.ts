@@ -7,7 +7,7 @@
  *     <namespace>_dropped                      the time of the latest line that was dropped
  */
 
-import { cp, link, mkdir, open, readdir, readFile, rm, stat } from 'node:fs/promises';
+import { cp, link, mkdir, open, readdir, readFile, stat } from 'node:fs/promises';
 import { basename } from 'node:path';
 import {
   type LogFile,
@@ -17,6 +17,7 @@ import {
 import { formatNameOf } from '../../../../agents/node/pods/runtime/logs/log-formats.ts';
 import { isRecord } from '../../../lib/is-record.ts';
 import { jsonOrUndefined } from '../../../lib/json-or-undefined.ts';
+import { removeTree } from '../../../lib/linux/remove-tree.ts';
 import { ifMissing } from '../../../lib/missing-files.ts';
 import { syncDirectory, writePrivateFile } from '../../../lib/private-file.ts';
 import type { RunRecord } from './run-record.ts';
@@ -103,7 +104,7 @@ export async function writeRun(
 ): Promise<void> {
   const folder = folderOf(root, record);
   if (!FOLDER.test(basename(folder)) || files.length === 0) return;
-  await rm(folder, { recursive: true, force: true });
+  await removeTree(folder);
   await mkdir(folder, { mode: 0o700 });
   const linked = files.map(({ path, age, isPacked }) => {
     const kept = `${folder}/${age}.log${isPacked ? '.gz' : ''}`;

@@ -8,6 +8,7 @@ import { mkdir, readlink, rename, rm, rmdir, stat, statfs, symlink } from 'node:
 import { dirname } from 'node:path';
 import { formerLogsLink } from '../../../../agents/node/common/container-logs.ts';
 import { beyondHeadroom } from '../../../../agents/node/volumes/deleted-space.ts';
+import { removeTree } from '../../../lib/linux/remove-tree.ts';
 import { exists, ifMissing } from '../../../lib/missing-files.ts';
 import { syncDirectory, writePrivateFile } from '../../../lib/private-file.ts';
 import {
@@ -78,7 +79,7 @@ export async function moveFormer(
     if (record === undefined || (await readRecord(folderOf(link, entry)))) return;
     await writeRun(link, record, await filesIn(folderOf(from, entry)));
   });
-  await former.adding(entry, () => rm(folderOf(from, entry), { recursive: true, force: true }));
+  await former.adding(entry, () => removeTree(folderOf(from, entry)));
   return true;
 }
 

@@ -1,6 +1,7 @@
 /** An in-memory index of the kept files, so that enforcing the limits needs no walk of the disk. */
 
 import { readdir, rm } from 'node:fs/promises';
+import { removeTree } from '../../../lib/linux/remove-tree.ts';
 import { ifMissing } from '../../../lib/missing-files.ts';
 import { removePrivateFile, writePrivateFile } from '../../../lib/private-file.ts';
 import {
@@ -109,7 +110,7 @@ export class Ledger {
     for (const file of files) {
       const folder = folderOf(this.root, file);
       const left = this.#files.get(folder)?.filter((other) => other !== file) ?? [];
-      await rm(left.length > 0 ? file.path : folder, { recursive: true, force: true });
+      await removeTree(left.length > 0 ? file.path : folder);
       if (left.length > 0) this.#files.set(folder, left);
       else this.#files.delete(folder);
     }
@@ -145,7 +146,7 @@ export class Ledger {
     if (endedAtMs === undefined || found.length === 0) {
       // Do not remove the folder if a new attempt to keep this run has begun meanwhile.
       if (this.#adding.has(folder) || this.#added.has(folder)) return;
-      const removal = rm(folder, { recursive: true, force: true });
+      const removal = removeTree(folder);
       this.#removal = removal.catch(() => {});
       return removal;
     }

@@ -7,10 +7,11 @@ import { randomUUID } from 'node:crypto';
 import type { Stats } from 'node:fs';
 import { chown, constants, mkdir, open, readFile, stat } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import { runScript } from '../../../../agents/node/common/disk-script.ts';
+import { DISK_DEADLINE_MS, runScript } from '../../../../agents/node/common/disk-script.ts';
 import type { VolumeDisk } from '../../../../agents/node/common/volume-disk.ts';
 import { allocate } from '../../../../agents/node/volumes/file-system.ts';
 import { jsonOrUndefined } from '../../../lib/json-or-undefined.ts';
+import { removeTree } from '../../../lib/linux/remove-tree.ts';
 import { ifMissing } from '../../../lib/missing-files.ts';
 import { syncDirectory, writePrivateFile } from '../../../lib/private-file.ts';
 import type {
@@ -120,10 +121,8 @@ export class CopyFiles {
    * registration is already gone, they would be kept as an orphan.
    */
   async remove(): Promise<void> {
-    await runScript('delete the copy', 'rm -f "$1" && rm -rf --one-file-system "$2"', [
-      this.image,
-      this.#directory,
-    ]);
+    await runScript('delete the copy', 'rm -f "$1"', [this.image]);
+    await removeTree(this.#directory, { deadlineMs: DISK_DEADLINE_MS });
     this.#disk.changed();
     await syncDirectory(dirname(this.#directory)).catch(ifMissing(undefined));
   }

@@ -4,7 +4,7 @@ import { stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { NodeAgentContext } from '../../../../agents/node/common/node-agent.ts';
 import type { KeptData, VolumeDisk } from '../../../../agents/node/common/volume-disk.ts';
-import { removeTree } from '../../../../agents/node/volumes/remove-tree.ts';
+import { removeVolumeData } from '../../../../agents/node/volumes/remove-volume-data.ts';
 import { abortableWait } from '../../../lib/async.ts';
 import { deletionOf, GIVEN_UP, isDormant } from '../../../resources/storage/deleted-volumes.ts';
 import {
@@ -71,7 +71,7 @@ async function giveUpCopy(
     if (volume === undefined || !isDormant(volume, clusterId)) return false;
     const outcome = await abortableWait(api.write(volume, report), deadline);
     if (outcome === 'conflict') continue;
-    if (outcome === 'written') await removeTree(join(root, name), context.signal);
+    if (outcome === 'written') await removeVolumeData(join(root, name), context.signal);
     return outcome === 'written';
   }
   throw new Error('the volume keeps changing, so its copy stays');

@@ -4,6 +4,7 @@ import { randomInt } from 'node:crypto';
 import { existsSync } from 'node:fs';
 import { rm, stat } from 'node:fs/promises';
 import { join } from 'node:path';
+import { removeTree } from '../../../lib/linux/remove-tree.ts';
 import { RECEIVER_PORTS } from '../../../resources/storage/replicated/limits.ts';
 import {
   EXPORT_USES,
@@ -113,7 +114,7 @@ export class ReceiverDaemon {
   /** Kills the receiver. Once this resolves, the session that wrote to it is fenced. */
   async stop(): Promise<void> {
     await this.#daemon.kill();
-    await rm(this.#directory, { recursive: true, force: true });
+    await removeTree(this.#directory);
   }
 
   /** Leaves the daemon running. */

@@ -6,6 +6,7 @@ import { join } from 'node:path';
 import { runScript } from '../../../../agents/node/common/disk-script.ts';
 import { allocate } from '../../../../agents/node/volumes/file-system.ts';
 import { KeyedMutex } from '../../../lib/keyed-mutex.ts';
+import { removeTree } from '../../../lib/linux/remove-tree.ts';
 import { exists } from '../../../lib/missing-files.ts';
 import type {
   Generation,
@@ -377,7 +378,7 @@ export class Session {
     await this.device.remove();
     // Ignore an error, since the disk may be broken. The next session tries the removal again.
     await rm(join(this.#paths.copy, CLONE), { force: true }).catch(() => {});
-    await rm(this.#directory, { recursive: true, force: true });
+    await removeTree(this.#directory);
     this.daemon.handOver();
   }
 
@@ -450,7 +451,7 @@ export class Session {
     await this.links.close(graph);
     for (const link of linked.difference(this.links.numbers())) {
       await this.daemon.execute('object-del', { id: `link-${link}` });
-      await rm(join(this.#directory, `link-${link}`), { recursive: true, force: true });
+      await removeTree(join(this.#directory, `link-${link}`));
     }
     await rm(join(this.#paths.copy, CLONE), { force: true });
   }

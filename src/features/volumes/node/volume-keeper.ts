@@ -1,6 +1,5 @@
 /** Keeps this node's part of one replicated volume: observes, asks `decide`, and performs the step. */
 
-import { rm } from 'node:fs/promises';
 import { isDeepStrictEqual } from 'node:util';
 import { controllerOf } from '../../../../agents/common/owners.ts';
 import type { ManagedMount } from '../../../../agents/node/common/managed-volumes.ts';
@@ -13,6 +12,7 @@ import {
 } from '../../../../agents/node/volumes/file-system.ts';
 import { messageOf } from '../../../lib/errors.ts';
 import { unreachable } from '../../../lib/invariant.ts';
+import { removeTree } from '../../../lib/linux/remove-tree.ts';
 import {
   copiesInSync,
   copyOn,
@@ -205,7 +205,7 @@ export class VolumeKeeper {
   async #whenIdle(volume: ReplicatedVolume | undefined, local: Local) {
     this.#setbacks.forgetExpired();
     if (!local.session && !local.receiver) {
-      await rm(this.#paths.run, { recursive: true, force: true });
+      await removeTree(this.#paths.run);
       if (!local.disk && !copyOn(volume?.status, local.node)) {
         await this.#files.removeIncomplete();
         await this.#deps.registration.remove();

@@ -1,10 +1,11 @@
 /** Tries out containerd's default OCI runtime, for `skein doctor` and for labs. */
 
 import { randomUUID } from 'node:crypto';
-import { mkdtemp, rm } from 'node:fs/promises';
+import { mkdtemp } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { hasCode, messageOf } from '../../../../../src/lib/errors.ts';
+import { removeTree } from '../../../../../src/lib/linux/remove-tree.ts';
 import { silentLogger } from '../../../../../src/lib/logger.ts';
 import { SANDBOX_IMAGE } from '../../../../../src/resources/core/pod/image-name.ts';
 import { Hierarchies } from '../../cgroups/hierarchies.ts';
@@ -30,7 +31,7 @@ const CLEANUP_DEADLINE_MS = 10_000;
 export async function tryPod(socketPath: string, signal: AbortSignal): Promise<string | undefined> {
   await using undo = new AsyncDisposableStack();
   const logRoot = await mkdtemp(join(tmpdir(), 'skein-trial-'));
-  undo.defer(() => rm(logRoot, { recursive: true, force: true }));
+  undo.defer(() => removeTree(logRoot));
   const runtime = new ContainerdRuntime({ socketPath, logRoot });
   undo.defer(() => runtime.cri.close());
   const removeLater = (id: string): string => {

@@ -4,10 +4,11 @@
  * renamed or deleted.
  */
 
-import { type FileHandle, mkdtemp, open, readdir, rm, stat } from 'node:fs/promises';
+import { type FileHandle, mkdtemp, open, readdir, stat } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { basename, dirname, join } from 'node:path';
 import { createGunzip } from 'node:zlib';
+import { removeTree } from '../../../../../src/lib/linux/remove-tree.ts';
 import { ifMissing } from '../../../../../src/lib/missing-files.ts';
 
 export type LogFile = {
@@ -123,7 +124,7 @@ async function openCompressed(path: string): Promise<FileHandle> {
     }
   } finally {
     await packed.close();
-    await rm(directory, { recursive: true, force: true });
+    await removeTree(directory);
   }
 }
 

@@ -2,6 +2,7 @@
 
 import { mkdir, readlink, rm, rmdir, symlink, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import { removeTree } from '../../../../../src/lib/linux/remove-tree.ts';
 import { ifMissing } from '../../../../../src/lib/missing-files.ts';
 import { isMountPoint, preparePath, removePath, shareKubeletDir } from '../csi/kubelet-dir.ts';
 import { namesIn } from '../mounter.ts';
@@ -85,7 +86,7 @@ export class ViewFiles {
     await rmdir(this.#directoryOf(uid)).catch((error: NodeJS.ErrnoException) => {
       if (error.code !== 'ENOENT' && error.code !== 'ENOTEMPTY') throw error;
     });
-    await rm(records, { recursive: true, force: true });
+    await removeTree(records);
   }
 
   /** For a node whose containers are gone. */

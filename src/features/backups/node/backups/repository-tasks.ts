@@ -3,10 +3,10 @@
  * earlier attempt is not listed in the run's index, and is pruned.
  */
 
-import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { hasCode, messageOf, SkeinError } from '../../../../lib/errors.ts';
 import { unreachable } from '../../../../lib/invariant.ts';
+import { removeTree } from '../../../../lib/linux/remove-tree.ts';
 import { exists } from '../../../../lib/missing-files.ts';
 import type { BackupReport, RepositoryTask } from '../../protocol/backup-orders.ts';
 import { ResticError } from '../../restic/failure.ts';
@@ -37,7 +37,7 @@ export async function performInRepository(
   // lost.
   const cacheDir = join(task.action === 'Verify' ? scratchDir : writer.directory, 'cache');
   const ended = new AbortController();
-  await rm(scratchDir, { recursive: true, force: true });
+  await removeTree(scratchDir);
   const hadCache = await exists(cacheDir);
   const restic = new Restic(task.access, {
     scratchDir,
@@ -53,13 +53,13 @@ export async function performInRepository(
     const isUnexplained = error instanceof ResticError && error.reason === 'ResticFailed';
     // Only the cache may be damaged, and restic 0.14 does not repair it. So drop the cache, and
     // report damage only if it also shows without the old cache.
-    if (isDamage || isUnexplained) await rm(cacheDir, { recursive: true, force: true });
+    if (isDamage || isUnexplained) await removeTree(cacheDir);
     if (!isDamage || !hadCache) throw error;
     const again = task.action === 'Prune' ? { ...task, isRepeated: true } : task;
     return await perform(writer, restic, again);
   } finally {
     ended.abort();
-    await rm(scratchDir, { recursive: true, force: true });
+    await removeTree(scratchDir);
   }
 }
 
@@ -132,7 +132,7 @@ async function check({ directory, signal }: Writer, restic: Restic): Promise<Bac
     const isDamaged = hasCode(error, 'data-damaged');
     // Drop the cache. If only the cache is damaged, every later check would otherwise fail too, and
     // add a trial restore to its run.
-    if (isDamaged) await rm(join(directory, 'cache'), { recursive: true, force: true });
+    if (isDamaged) await removeTree(join(directory, 'cache'));
     return { kind: 'done', isDamaged, message: messageOf(error) };
   }
 }

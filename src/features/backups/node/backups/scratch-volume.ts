@@ -7,7 +7,7 @@ import { mkdir, readdir, statfs } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import { SkeinError } from '../../../../lib/errors.ts';
-import { runCommand } from '../../../../lib/linux/command.ts';
+import { removeTree } from '../../../../lib/linux/remove-tree.ts';
 import type { Contents } from '../../restic/restic.ts';
 import type { BackupPorts } from './ports.ts';
 
@@ -30,7 +30,6 @@ const FREE_SHARE = 0.8;
 const SHORT_SHARE = 0.1;
 const WATCH_MS = 500;
 const ENTRY_BYTES = 4096;
-const REMOVAL_DEADLINE_MS = 3_600_000;
 /** The name prefix of this process's scratch volumes. Any other name is a leftover. */
 const OWNER = randomUUID();
 
@@ -67,7 +66,7 @@ export async function createScratchVolume(disk: Disk): Promise<ScratchVolume> {
   watch().catch((error: unknown) => removed.signal.aborted || short.abort(error));
   const remove = (): Promise<void> => {
     removed.abort();
-    return removeDirectory(directory);
+    return removeTree(directory);
   };
   return { directory, shortage: short.signal, remove };
 }
@@ -79,10 +78,5 @@ export async function createScratchVolume(disk: Disk): Promise<ScratchVolume> {
 export async function removeLeftovers(disk: Disk): Promise<void> {
   const names = await readdir(parentOn(disk)).catch(() => []);
   const left = names.filter((name) => !name.startsWith(OWNER));
-  await Promise.allSettled(left.map((name) => removeDirectory(join(parentOn(disk), name))));
-}
-
-/** Runs `rm`, which unlike `fs.rm` copes with any depth and any number of files. */
-async function removeDirectory(path: string): Promise<void> {
-  await runCommand('rm', ['-rf', '--one-file-system', path], { deadlineMs: REMOVAL_DEADLINE_MS });
+  await Promise.allSettled(left.map((name) => removeTree(join(parentOn(disk), name))));
 }

@@ -1,13 +1,13 @@
 /** The part of restoring that needs the repository's password, and so runs only on replicas. */
 
 import { randomUUID } from 'node:crypto';
-import { rm } from 'node:fs/promises';
 import { isNotFound } from '../../../../client/errors.ts';
 import type { Client } from '../../../../client/types.ts';
 import type { Saved } from '../../../../extension/portable.ts';
 import { SkeinError } from '../../../../lib/errors.ts';
 import { isoSeconds } from '../../../../lib/iso-seconds.ts';
 import { KeyedMutex } from '../../../../lib/keyed-mutex.ts';
+import { removeTree } from '../../../../lib/linux/remove-tree.ts';
 import { awaitedRestore } from '../../../../resources/storage/restored-claims.ts';
 import { repositoryOf } from '../../kinds/repository-of.ts';
 import type { Restore, RestoreSpec } from '../../kinds/restore.ts';
@@ -198,7 +198,7 @@ export class Reader {
       access,
       async close() {
         closed.abort();
-        await rm(scratchDir, { recursive: true, force: true });
+        await removeTree(scratchDir);
       },
     };
   }

@@ -1,11 +1,12 @@
 /** Makes the files of one volume equal to those of another, and verifies that by checksums. */
 
-import { mkdtemp, rm } from 'node:fs/promises';
+import { mkdtemp } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { escapeControls, humanBytes } from '../../../../cli/output.ts';
 import { countOf } from '../../../../diagnostics/why/common/refs.ts';
 import { SkeinError } from '../../../../lib/errors.ts';
+import { removeTree } from '../../../../lib/linux/remove-tree.ts';
 import { additions, removals } from './decide-steps.ts';
 import { differs, pairUp } from './entries.ts';
 import { type Listing, listFiles, stampOf } from './listing.ts';
@@ -48,7 +49,7 @@ export async function mirrorFiles(volumes: Volumes, options: MirrorOptions): Pro
     return await mirror({ source, copy }, scratch, { ...options, signal });
   } finally {
     ended.abort();
-    await rm(scratch, { recursive: true, force: true });
+    await removeTree(scratch);
   }
 }
 

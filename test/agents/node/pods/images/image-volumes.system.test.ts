@@ -10,7 +10,7 @@ import { ImageVolumes } from '../../../../../agents/node/pods/images/image-volum
 import { systemMounter } from '../../../../../agents/node/pods/volumes/mounter.ts';
 import { buildImageArchive } from '../../../../../src/lab/image-archive.ts';
 import { runCommand } from '../../../../../src/lib/linux/command.ts';
-import { removeTree } from '../../../../../src/lib/linux/remove-tree.ts';
+import { unmountAndRemoveTree } from '../../../../../src/lib/linux/remove-tree.ts';
 import { until } from '../../../../support/dockerd.ts';
 import { enterOwnNetwork } from '../../../../support/unshared.ts';
 import { isReady, TestNode } from '../support/cluster.ts';
@@ -32,7 +32,7 @@ for (const daemon of ['machine', 'testing', 'containerd-newest'] as const) {
 t.test('image volumes: an extraction leaves the reserved space free', async (t) => {
   const MIB = 2 ** 20;
   const root = await mkdtemp(`${tmpdir()}/skein-image-volumes-`);
-  t.teardown(() => removeTree(root));
+  t.teardown(() => unmountAndRemoveTree(root));
   await runCommand('mount', ['-t', 'tmpfs', '-o', 'size=40m', 'small', root]);
   t.teardown(() => runCommand('umount', [root]));
   const files = [{ path: 'large', content: Buffer.alloc(30 * MIB) }];

@@ -7,7 +7,7 @@ import type { Pod } from '../../../../../../agents/common/kinds.ts';
 import { Node } from '../../../../../../agents/node/pods/plugins/generated/csi.generated.ts';
 import { type Clock, systemClock } from '../../../../../../src/lib/clock.ts';
 import { pointsWithin, readMounts } from '../../../../../../src/lib/linux/mounts.ts';
-import { removeTree } from '../../../../../../src/lib/linux/remove-tree.ts';
+import { unmountAndRemoveTree } from '../../../../../../src/lib/linux/remove-tree.ts';
 import type {
   CSIDriver,
   CSIPersistentVolumeSource,
@@ -74,7 +74,7 @@ export class Rig {
   /** The kubelet directory is a symlink, as on machines that moved it to another disk. */
   static async start(t: Test, spec: CSIDriver['spec'] = {}): Promise<Rig> {
     const home = await mkdtemp(`${tmpdir()}/skein-csi-`);
-    t.teardown(() => removeTree(home));
+    t.teardown(() => unmountAndRemoveTree(home));
     for (const path of ['real', 'vol/data']) await mkdir(`${home}/${path}`, { recursive: true });
     await symlink('real', `${home}/kubelet`);
     await writeFile(`${home}/vol/data/precious`, 'data');
