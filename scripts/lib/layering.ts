@@ -14,6 +14,7 @@
  *   and of one adapter by the other;
  * - any package in raft/, and libp2p outside src/mesh/;
  * - a connection that is opened outside src/lib/outbound/, unless ways-out.ts lists the file;
+ * - a directory tree that is removed other than by `removeTree` (tree-removals.ts);
  * - in code that runs in a browser: an import of Node's modules, or of anything but types from
  *   other code;
  * - a cycle among the files and subfolders of any folder, `import type` and `import()` included.
@@ -28,6 +29,7 @@ import {
   type Violation,
   whyPrivate,
 } from './surfaces.ts';
+import { ownRemovalIn } from './tree-removals.ts';
 import { OUTBOUND, OWN_CONNECTIONS, ownConnectionIn } from './ways-out.ts';
 
 /** Each layer with the layers it may import, besides itself. */
@@ -493,6 +495,8 @@ export async function findViolations(root: string): Promise<Violation[]> {
       if (wayOut) violations.push(wayOut);
       const rawRequest = rawRequestIn(file, text);
       if (rawRequest) violations.push(rawRequest);
+      const removal = ownRemovalIn(file, text);
+      if (removal) violations.push(removal);
       for (const { specifier, statement } of importsIn(text)) {
         if (!specifier.startsWith('.')) {
           const why = whyPackageForbidden(file, specifier);
