@@ -2,8 +2,8 @@
 
 import { parseArgs } from 'node:util';
 import { messageOf } from '../src/lib/errors.ts';
-import { tableOf } from './benchmarks/common/report.ts';
 import { runSoak } from './benchmarks/soak/soak.ts';
+import { tableOf } from './lib/markdown-table.ts';
 
 const HELP = `scripts/soak [--pods N] [--minutes M] [--seed S]
   --pods     how many pods are created and deleted (default 2000)

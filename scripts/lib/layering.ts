@@ -18,6 +18,7 @@
  * - in code that runs in a browser: an import of Node's modules, or of anything but types from
  *   other code;
  * - a cycle among the files and subfolders of any folder, `import type` and `import()` included.
+ *   This rule also applies to scripts/.
  */
 
 import { readdir, readFile } from 'node:fs/promises';
@@ -519,13 +520,25 @@ export async function findViolations(root: string): Promise<Violation[]> {
     }
   }
   const why = 'import cycle: move the shared types or code to a file that both sides import';
-  const cycle = (cycleIn(imports) ?? []).map(({ file, target }) => ({
-    file,
-    imports: target,
-    why,
-  }));
+  const cycle = (cycleIn([...imports, ...(await importsOfScripts(root))]) ?? []).map(
+    ({ file, target }) => ({
+      file,
+      imports: target,
+      why,
+    }),
+  );
   const stale = await staleEntries(root, surfaces, coreImports);
   return [...violations, ...cycle, ...unusedPermissions(imports), ...stale];
+}
+
+async function importsOfScripts(root: string): Promise<Import[]> {
+  const imports: Import[] = [];
+  for await (const file of sources(root, 'scripts')) {
+    for (const { specifier } of importsIn(await readFile(join(root, file), 'utf8'))) {
+      if (specifier.startsWith('.')) imports.push({ file, target: join(dirname(file), specifier) });
+    }
+  }
+  return imports;
 }
 
 function unusedPermissions(imports: readonly Import[]): Violation[] {

@@ -12,7 +12,7 @@ import { BEACON_PORT } from '../../src/mesh/beacon-socket.ts';
 import { IMPORT_GATEWAY_PORTS } from '../../src/resources/networking/multicluster.ts';
 import { RECEIVER_PORTS } from '../../src/resources/storage/replicated/limits.ts';
 import { flagOf, SETTINGS } from '../../src/settings/settings.ts';
-import { tableOf } from '../benchmarks/common/report.ts';
+import { tableOf } from '../lib/markdown-table.ts';
 import { blocks, code } from './markdown.ts';
 
 type Range = { readonly first: number; readonly last: number };

@@ -3,7 +3,9 @@
  * another version.
  */
 import type { FieldSchema, SchemaTable, TypeSchema } from '../../src/resources/common/schema.ts';
-import type { Descriptions } from './schema.ts';
+
+/** Descriptions by type; the entry '' describes the type itself. */
+export type Descriptions = Record<string, Record<string, string>>;
 
 export type DerivedVersion = {
   readonly group: string;

@@ -4,9 +4,8 @@
  * that are alpha in the served release are left out, so Skein treats them as unknown fields.
  */
 import type { FieldSchema, SchemaTable } from '../../src/resources/common/schema.ts';
-import type { DerivedVersion } from './derive-version.ts';
+import type { DerivedVersion, Descriptions } from './derive-version.ts';
 import { deriveVersion, typesOf } from './derive-version.ts';
-import type { Descriptions } from './schema.ts';
 
 const PROMOTED: readonly DerivedVersion[] = [
   {

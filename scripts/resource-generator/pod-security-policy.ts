@@ -1,6 +1,6 @@
 /** The types of PodSecurityPolicy, of which the client package has no model in any version. */
 import type { FieldSchema, SchemaTable } from '../../src/resources/common/schema.ts';
-import type { Descriptions } from './schema.ts';
+import type { Descriptions } from './derive-version.ts';
 
 const PREFIX = 'io.k8s.api.policy.v1beta1.';
 const KIND = 'PodSecurityPolicy';

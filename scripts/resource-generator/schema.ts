@@ -2,13 +2,12 @@
  * Joins models and facts into the run-time schema: per type its fields with type, reference,
  * requiredness and merge facts. The shape is that of src/resources/common/schema.ts.
  */
+
 import type { FieldSchema, SchemaTable, TypeSchema } from '../../src/resources/common/schema.ts';
+import type { Descriptions } from './derive-version.ts';
 import type { FactsTable, FieldFacts } from './facts.ts';
 import type { ModelField, ModelReader } from './models.ts';
 import { addNewerTypes, modelOf } from './newer.ts';
-
-/** Descriptions by type; the entry '' describes the type itself. */
-export type Descriptions = Record<string, Record<string, string>>;
 
 type Shape = Pick<FieldSchema, 'type' | 'format' | 'ref' | 'items' | 'values'>;
 

@@ -207,6 +207,16 @@ t.test('layering: only the outbound client and the listed files open connections
   }
 });
 
+t.test('layering: a cycle among the scripts is found', async (t) => {
+  const root = await mkdtemp(join(tmpdir(), 'skein-layering-'));
+  t.teardown(() => rm(root, { recursive: true }));
+  await mkdir(join(root, 'scripts/lib'), { recursive: true });
+  await writeFile(join(root, 'scripts/a.ts'), "import { b } from './lib/b.ts';");
+  await writeFile(join(root, 'scripts/lib/b.ts'), "import type { A } from '../a.ts';");
+  const cycle = (await findViolations(root)).filter(({ why }) => why.startsWith('import cycle'));
+  t.strictSame(cycle.map(({ file }) => file).sort(), ['scripts/a.ts', 'scripts/lib/b.ts']);
+});
+
 t.test('layering: a feature imports only the public surface of a core folder', async (t) => {
   const membership = (file: string) => `'../../membership/${file}'`;
   const cases: readonly (readonly [code: string, why?: string])[] = [

@@ -1,7 +1,8 @@
 /** The headline figures, and their table. Pure. */
 
+import { tableOf } from '../../lib/markdown-table.ts';
 import type { Report } from '../common/part.ts';
-import { median, tableOf } from '../common/report.ts';
+import { median } from '../common/report.ts';
 import { type Cost, type Pair, type Scale, verdictOf } from './verdict.ts';
 
 export type Reading = Partial<Record<keyof typeof FIGURES, number>>;

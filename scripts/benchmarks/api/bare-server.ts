@@ -10,7 +10,7 @@ import { createSecureServer } from 'node:http2';
 import type { AddressInfo } from 'node:net';
 import { fileURLToPath } from 'node:url';
 import { createAuthority, issueClient, issueServing } from '../../../src/api/auth/pki.ts';
-import type { LoadTarget } from '../common/http-load.ts';
+import type { LoadTarget } from '../common/load-request.ts';
 
 const HOST = '127.0.0.1';
 

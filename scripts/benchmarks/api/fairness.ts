@@ -7,8 +7,9 @@ import { fork } from 'node:child_process';
 import { once } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { ApiClient } from '../../../src/lab/chaos/api-client.ts';
-import { type LoadResult, type LoadTarget, runLoad } from '../common/http-load.ts';
+import { type LoadResult, runLoad } from '../common/http-load.ts';
 import { startBenchLab } from '../common/lab.ts';
+import type { LoadTarget } from '../common/load-request.ts';
 import { median, type Row } from '../common/report.ts';
 
 /**

@@ -9,8 +9,9 @@ import { request } from 'node:https';
 import { callControl } from '../../../src/control/client.ts';
 import type { SecretsStatus } from '../../../src/control/types.ts';
 import { labKill, labStart } from '../../../src/lab/index.ts';
-import { type LoadTarget, runLoad } from '../common/http-load.ts';
+import { runLoad } from '../common/http-load.ts';
 import type { BenchLab } from '../common/lab.ts';
+import type { LoadTarget } from '../common/load-request.ts';
 import type { Row } from '../common/report.ts';
 
 const CONNECTIONS = 16;

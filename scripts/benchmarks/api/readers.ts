@@ -5,8 +5,9 @@
 
 import { writeFile } from 'node:fs/promises';
 import type { TLSSocket } from 'node:tls';
-import { type LoadTarget, runLoad } from '../common/http-load.ts';
+import { runLoad } from '../common/http-load.ts';
 import type { BenchLab } from '../common/lab.ts';
+import type { LoadTarget } from '../common/load-request.ts';
 import type { Row } from '../common/report.ts';
 import { fetchAll, pod, resident } from './memory.ts';
 import { openWatch, openWatches } from './watches.ts';

@@ -10,7 +10,7 @@ import { globSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { text } from 'node:stream/consumers';
 import type { TimedTurn } from '../../../test/support/longest-turn.ts';
-import { tableOf } from '../common/report.ts';
+import { tableOf } from '../../lib/markdown-table.ts';
 
 /** The turns of one file, and the baseline time (see `peerMs`) measured just before them. */
 export type FileTurns = {

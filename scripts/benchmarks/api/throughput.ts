@@ -3,8 +3,9 @@
  * requests in flight. The rates are compared with those of a bare Node server (bare-server.ts).
  */
 
-import { type LoadRequest, type LoadResult, runLoad } from '../common/http-load.ts';
+import { type LoadResult, runLoad } from '../common/http-load.ts';
 import type { BenchLab } from '../common/lab.ts';
+import type { LoadRequest } from '../common/load-request.ts';
 import type { Row } from '../common/report.ts';
 import { type BareServer, startBareServer } from './bare-server.ts';
 

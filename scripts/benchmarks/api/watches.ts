@@ -4,8 +4,9 @@
  */
 
 import { connect, type TLSSocket } from 'node:tls';
-import { type LoadTarget, runLoad } from '../common/http-load.ts';
+import { runLoad } from '../common/http-load.ts';
 import type { BenchLab } from '../common/lab.ts';
+import type { LoadTarget } from '../common/load-request.ts';
 import type { Row } from '../common/report.ts';
 import {
   encodeFrame,

@@ -9,8 +9,8 @@ import { ApiClient } from '../../../src/lab/chaos/api-client.ts';
 import { LabCluster } from '../../../src/lab/index.ts';
 import { startBenchLab } from '../common/lab.ts';
 import { limitRow } from '../common/limits.ts';
+import type { NetworkBenchOptions } from '../common/peer-programs.ts';
 import type { Row } from '../common/report.ts';
-import type { NetworkBenchOptions } from '../network/part.ts';
 
 /** Resolves with the time of a handshake, or undefined after `patienceMs`. */
 type Probe = (patienceMs: number) => Promise<number | undefined>;

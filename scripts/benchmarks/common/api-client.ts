@@ -10,7 +10,7 @@ import { createInterface } from 'node:readline';
 import { text } from 'node:stream/consumers';
 import { setTimeout as pause } from 'node:timers/promises';
 import { messageOf } from '../../../src/lib/errors.ts';
-import type { LoadTarget } from './http-load.ts';
+import type { LoadTarget } from './load-request.ts';
 
 /** The fields of objects that benchmarks wait for. */
 export type Listed = {

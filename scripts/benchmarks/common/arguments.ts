@@ -2,8 +2,8 @@
 
 import { parseArgs } from 'node:util';
 import { RELEASE_NAMES, type ReleaseName } from '../../../test/e2e/support/releases.ts';
-import { PEER_PROGRAMS, type PeerProgram } from '../network/part.ts';
 import type { Part, PartOptions } from './part.ts';
+import { PEER_PROGRAMS, type PeerProgram } from './peer-programs.ts';
 
 export type Asked = {
   /** The selected parts, in the order of the list in parts.ts. */

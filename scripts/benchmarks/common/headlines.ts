@@ -1,6 +1,6 @@
 /** The table "Figures" of README.md, which repeats cells of the page of benchmarks. Pure. */
 
-import { tableOf } from './report.ts';
+import { tableOf } from '../../lib/markdown-table.ts';
 import { rowsOf, sectionOf, TABLE, withSection } from './sections.ts';
 
 type Headline = {

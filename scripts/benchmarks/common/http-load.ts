@@ -6,25 +6,7 @@
 
 import { connect, type TLSSocket } from 'node:tls';
 import { Http2LoadConnection } from './http2-load.ts';
-
-export type LoadTarget = {
-  readonly host: string;
-  readonly port: number;
-  readonly ca: string;
-  readonly cert: string;
-  readonly key: string;
-};
-
-export type LoadRequest = {
-  readonly method: string;
-  readonly path: string;
-  readonly contentType?: string;
-  /** Default application/json. */
-  readonly accept?: string;
-  readonly body?: string;
-  /** The user to impersonate. HTTP/1.1 only. */
-  readonly user?: string;
-};
+import type { LoadRequest, LoadTarget } from './load-request.ts';
 
 export type LoadResult = {
   readonly requests: number;

@@ -4,7 +4,7 @@
  */
 
 import { connect, type TLSSocket } from 'node:tls';
-import type { LoadRequest, LoadTarget } from './http-load.ts';
+import type { LoadRequest, LoadTarget } from './load-request.ts';
 import {
   encodeFrame,
   FLAG,

@@ -12,7 +12,7 @@ import { controlSocketOf, labDown, labLoadImage, labUp } from '../../../src/lab/
 import { planOf, readState } from '../../../src/lab/state.ts';
 import { testRuntimes } from '../../../test/e2e/support/runtimes.ts';
 import { buildImages } from '../../lib/images.ts';
-import type { LoadTarget } from './http-load.ts';
+import type { LoadTarget } from './load-request.ts';
 
 export type BenchLab = {
   readonly name: string;

@@ -6,8 +6,8 @@
 
 import { readFile, writeFile } from 'node:fs/promises';
 import { VERSION } from '../../../src/lib/version.ts';
+import { tableOf } from '../../lib/markdown-table.ts';
 import { withHeadlines } from './headlines.ts';
-import { tableOf } from './report.ts';
 import { rowsOf, sectionOf, TABLE, withSection } from './sections.ts';
 
 export type Results = {

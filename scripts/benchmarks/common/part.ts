@@ -1,7 +1,7 @@
 /** The contract between `scripts/bench` and its parts. */
 
-import type { NetworkBenchOptions } from '../network/part.ts';
 import { describeMachine } from './hardware.ts';
+import type { NetworkBenchOptions } from './peer-programs.ts';
 import { type Row, rowsTable } from './report.ts';
 
 export type PartOptions = NetworkBenchOptions & {

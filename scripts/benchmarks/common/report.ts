@@ -1,5 +1,7 @@
 /** The tables that `scripts/bench` prints. Pure. */
 
+import { tableOf } from '../../lib/markdown-table.ts';
+
 export type Row = {
   readonly what: string;
   readonly measured: string;
@@ -38,16 +40,6 @@ export function rowsTable(rows: readonly Row[]): string {
 /** What was measured, the figure and its goal. */
 export function cellsOf({ what, measured, goal, isMissed }: Row): string[] {
   return [what, measured, isMissed ? `${goal} (MISSED)` : goal];
-}
-
-/** A markdown table with its columns aligned, as the formatter has them. */
-export function tableOf(head: readonly string[], rows: readonly (readonly string[])[]): string {
-  const widths = head.map((_, column) =>
-    Math.max(3, ...[head, ...rows].map((cells) => (cells[column] ?? '').length)),
-  );
-  const line = (cells: readonly string[]) =>
-    `| ${widths.map((width, column) => (cells[column] ?? '').padEnd(width)).join(' | ')} |`;
-  return [line(head), line(widths.map((width) => '-'.repeat(width))), ...rows.map(line)].join('\n');
 }
 
 /** The upper of the two middle values if their number is even; NaN if there is none. */

@@ -1,7 +1,8 @@
 /** The figures of compare.ts as text: a table with ratios and goals. Pure. */
 
+import { tableOf } from '../../lib/markdown-table.ts';
 import { rateCells, rateHeads, times } from '../common/rates.ts';
-import { median, tableOf } from '../common/report.ts';
+import { median } from '../common/report.ts';
 import type { Comparison, ConsensusFigures } from './compare.ts';
 import type { Product } from './peers.ts';
 import { SLOW_SYNC_MS } from './plan.ts';

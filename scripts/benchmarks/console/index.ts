@@ -8,13 +8,9 @@ import type { Browser } from 'playwright-core';
 import { launchChromium } from '../../../test/console/support/browser.ts';
 import { pod } from '../api/memory.ts';
 import { cpuSecondsOf } from '../common/hosts.ts';
-import {
-  type LoadOptions,
-  type LoadRequest,
-  type LoadTarget,
-  runLoad,
-} from '../common/http-load.ts';
+import { type LoadOptions, runLoad } from '../common/http-load.ts';
 import type { BenchLab } from '../common/lab.ts';
+import type { LoadRequest, LoadTarget } from '../common/load-request.ts';
 import type { Row } from '../common/report.ts';
 import { ReplayedConsole } from './replay.ts';
 import { Tab, type View } from './tabs.ts';

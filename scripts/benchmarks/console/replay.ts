@@ -6,7 +6,7 @@
 import { type ClientHttp2Session, type ClientHttp2Stream, connect } from 'node:http2';
 import { json } from 'node:stream/consumers';
 import type { ConsoleSession } from '../../../src/contracts/console-session.ts';
-import type { LoadTarget } from '../common/http-load.ts';
+import type { LoadTarget } from '../common/load-request.ts';
 
 export type RecordedRequest = {
   readonly atMs: number;

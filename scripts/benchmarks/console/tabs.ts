@@ -2,7 +2,7 @@
 
 import type { Browser, Page } from 'playwright-core';
 import type { LoginCode } from '../../../src/contracts/console-session.ts';
-import type { LoadTarget } from '../common/http-load.ts';
+import type { LoadTarget } from '../common/load-request.ts';
 import { originOf, post, type RecordedRequest } from './replay.ts';
 
 const WAIT_MS = 60_000;

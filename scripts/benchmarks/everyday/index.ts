@@ -5,8 +5,9 @@ import type { HostPlan } from '../../../src/lab/plan.ts';
 import { ApiClient } from '../common/api-client.ts';
 import { buildProgram } from '../common/built-program.ts';
 import { cpuSecondsOf, startBenchHosts } from '../common/hosts.ts';
-import type { LoadTarget } from '../common/http-load.ts';
 import { startBenchLab } from '../common/lab.ts';
+import type { LoadTarget } from '../common/load-request.ts';
+import type { NetworkBenchOptions } from '../common/peer-programs.ts';
 import type { Row } from '../common/report.ts';
 import { checkRoles, rolesOf } from '../common/roles.ts';
 import {
@@ -14,7 +15,6 @@ import {
   findControlPlane,
   startControlPlane,
 } from '../kubernetes/control-plane.ts';
-import type { NetworkBenchOptions } from '../network/part.ts';
 import { costOf, everydayRows, type Span } from './costs.ts';
 import { TASKS, type Task } from './tasks.ts';
 

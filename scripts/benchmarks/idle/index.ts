@@ -10,6 +10,7 @@ import { resident } from '../api/memory.ts';
 import { buildProgram } from '../common/built-program.ts';
 import { cpuSecondsOf, startBenchHosts } from '../common/hosts.ts';
 import { type BenchLab, type BenchLabOptions, startBenchLab } from '../common/lab.ts';
+import type { NetworkBenchOptions } from '../common/peer-programs.ts';
 import type { Row } from '../common/report.ts';
 import { checkRoles, type Roles, rolesOf } from '../common/roles.ts';
 import {
@@ -17,7 +18,6 @@ import {
   findControlPlane,
   startControlPlane,
 } from '../kubernetes/control-plane.ts';
-import type { NetworkBenchOptions } from '../network/part.ts';
 import { type CountedDisk, mountCountedDisk, unmountDisk } from './counted-disk.ts';
 import { openShop } from './shop.ts';
 import {

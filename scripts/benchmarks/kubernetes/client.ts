@@ -6,7 +6,8 @@
 
 import { startBareServer } from '../api/bare-server.ts';
 import { REQUESTS, WAYS, type Way } from '../api/throughput.ts';
-import { type LoadResult, type LoadTarget, runLoad } from '../common/http-load.ts';
+import { type LoadResult, runLoad } from '../common/http-load.ts';
+import type { LoadTarget } from '../common/load-request.ts';
 
 export type Job = {
   readonly target: LoadTarget;

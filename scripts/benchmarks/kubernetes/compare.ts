@@ -11,8 +11,9 @@ import { fileURLToPath } from 'node:url';
 import { labStart, labStop, planOf, readState } from '../../../src/lab/index.ts';
 import { WAYS, type Way } from '../api/throughput.ts';
 import { cpuSecondsOf, withPriorityOfNode } from '../common/hosts.ts';
-import type { LoadResult, LoadTarget } from '../common/http-load.ts';
+import type { LoadResult } from '../common/http-load.ts';
 import type { BenchLab } from '../common/lab.ts';
+import type { LoadTarget } from '../common/load-request.ts';
 import { type Job, type Reply, VERBS, type Verb } from './client.ts';
 import { type KubeApiServer, type KubePrograms, startKubeApiServer } from './kube-apiserver.ts';
 

@@ -5,7 +5,7 @@ import { dirname, join } from 'node:path';
 import type { HostPlan } from '../../../src/lab/plan.ts';
 import { runCommand } from '../../../src/lib/linux/command.ts';
 import { ApiClient } from '../common/api-client.ts';
-import type { NetworkBenchOptions } from '../network/part.ts';
+import type { NetworkBenchOptions } from '../common/peer-programs.ts';
 import {
   findKubePrograms,
   type KubeApiServer,

@@ -13,7 +13,7 @@ import { runCommand } from '../../../src/lib/linux/command.ts';
 import { THREAD_NICE } from '../../../src/lib/linux/thread-priority.ts';
 import { type EtcdMember, etcdFlags, etcdVersion, findEtcd } from '../common/etcd.ts';
 import { type Running, startOnHost, withPriorityOfNode } from '../common/hosts.ts';
-import type { LoadTarget } from '../common/http-load.ts';
+import type { LoadTarget } from '../common/load-request.ts';
 import type { Endpoint } from '../consensus/kv-client.ts';
 
 export type KubePrograms = {

@@ -1,7 +1,7 @@
 /** The figures of compare.ts as text: medians, each as a multiple of kube-apiserver's. Pure. */
 
+import { tableOf } from '../../lib/markdown-table.ts';
 import { rateCells, rateHeads, times } from '../common/rates.ts';
-import { tableOf } from '../common/report.ts';
 import { VERBS } from './client.ts';
 import type { Product, Turn } from './compare.ts';
 

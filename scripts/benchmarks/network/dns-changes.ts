@@ -7,7 +7,8 @@ import { json } from 'node:stream/consumers';
 import { setTimeout as delay } from 'node:timers/promises';
 import { RESOLVER_ADDRESSES } from '../../../agents/node/common/resolver-address.ts';
 import { queryDns } from '../../lib/dns-client.ts';
-import { type LoadTarget, runLoad } from '../common/http-load.ts';
+import { runLoad } from '../common/http-load.ts';
+import type { LoadTarget } from '../common/load-request.ts';
 
 /** The job, read from standard input. `prefix` is the start of the Services' names. */
 export type ChangesJob = {

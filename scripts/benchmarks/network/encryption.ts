@@ -8,8 +8,8 @@ import type { Readable } from 'node:stream';
 import { ROTATE_ANNOTATION } from '../../../agents/node/network/encryption.ts';
 import { findProgram } from '../../../src/lib/linux/find-program.ts';
 import { OverlayHosts } from '../../../test/agents/node/network/overlay-hosts.ts';
+import type { NetworkBenchOptions } from '../common/peer-programs.ts';
 import type { Row } from '../common/report.ts';
-import type { NetworkBenchOptions } from './part.ts';
 
 const NAMES = ['n1', 'n2'];
 

@@ -8,9 +8,9 @@ import {
   setRouterKind,
 } from '../../../test/agents/node/network/nat-sites.ts';
 import { OverlayHosts } from '../../../test/agents/node/network/overlay-hosts.ts';
+import type { NetworkBenchOptions } from '../common/peer-programs.ts';
 import { median, type Row } from '../common/report.ts';
 import { streamMbits } from './encryption.ts';
-import type { NetworkBenchOptions } from './part.ts';
 
 const SITES = ['n2', 'n3'] as const;
 /** Hosts on one link that run no agent. */

@@ -11,8 +11,9 @@ import { runCommand } from '../../../src/lib/linux/command.ts';
 import type { EndpointSlice, Service } from '../../../src/resources/generated/kinds.ts';
 import { resident } from '../api/memory.ts';
 import { cpuSecondsOf } from '../common/hosts.ts';
-import { type LoadOptions, type LoadRequest, runLoad } from '../common/http-load.ts';
+import { type LoadOptions, runLoad } from '../common/http-load.ts';
 import { type BenchLab, startBenchLab } from '../common/lab.ts';
+import type { LoadRequest } from '../common/load-request.ts';
 import type { Row } from '../common/report.ts';
 import type { NetworkBenchPart } from './part.ts';
 

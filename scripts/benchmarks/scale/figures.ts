@@ -1,6 +1,6 @@
 /** The sizes and the table of `scripts/bench scale`. Pure. */
 
-import { tableOf } from '../common/report.ts';
+import { tableOf } from '../../lib/markdown-table.ts';
 
 export type Size = { readonly nodes: number; readonly pods: number };
 

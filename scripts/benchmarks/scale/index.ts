@@ -7,11 +7,11 @@ import type { Node } from '../../../src/resources/generated/kinds.ts';
 import { keepLabLogs } from '../../lib/lab-logs.ts';
 import { ApiClient } from '../common/api-client.ts';
 import { buildProgram } from '../common/built-program.ts';
-import type { LoadTarget } from '../common/http-load.ts';
 import { type BenchLab, startBenchLab } from '../common/lab.ts';
+import type { LoadTarget } from '../common/load-request.ts';
+import type { NetworkBenchOptions } from '../common/peer-programs.ts';
 import { checkRoles, type Roles, rolesOf } from '../common/roles.ts';
 import { findControlPlane } from '../kubernetes/control-plane.ts';
-import type { NetworkBenchOptions } from '../network/part.ts';
 import {
   HOLLOW_NODES,
   measureDeadNode,

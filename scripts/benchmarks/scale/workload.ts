@@ -6,7 +6,8 @@ import { waitUntil } from '../../../src/lab/wait.ts';
 import type { Deployment } from '../../../src/resources/generated/kinds.ts';
 import type { ApiClient } from '../common/api-client.ts';
 import { cpuSecondsOf } from '../common/hosts.ts';
-import { type LoadTarget, runLoad } from '../common/http-load.ts';
+import { runLoad } from '../common/http-load.ts';
+import type { LoadTarget } from '../common/load-request.ts';
 import type { Cost } from './figures.ts';
 
 export const PODS = '/api/v1/namespaces/default/pods';

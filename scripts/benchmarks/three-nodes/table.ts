@@ -1,7 +1,7 @@
 /** The loads of `scripts/bench three-nodes`, and the table of their results. Pure. */
 
+import { tableOf } from '../../lib/markdown-table.ts';
 import { type Rate, rateCells, rateHeads, times } from '../common/rates.ts';
-import { tableOf } from '../common/report.ts';
 import type { Product } from './sites.ts';
 
 export type Load = {

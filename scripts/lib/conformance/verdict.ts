@@ -1,6 +1,6 @@
 /** Compares a run of Kubernetes' suite with the known differences, and formats the result. Pure. */
 
-import { tableOf } from '../../benchmarks/common/report.ts';
+import { tableOf } from '../markdown-table.ts';
 import type { KnownDifference } from './known.ts';
 import type { SpecResult, SuiteReport } from './report.ts';
 import { GROUPS } from './selection.ts';

@@ -1,6 +1,6 @@
 /** Random faults under a writer, with a check of every acknowledged write after each. */
 
-import { tableOf } from '../../../scripts/benchmarks/common/report.ts';
+import { tableOf } from '../../../scripts/lib/markdown-table.ts';
 import type { FileSystemType } from '../../../src/resources/storage/replicated/replicated-volume.ts';
 import { drawFaults, type Fault, inject } from './chaos-faults.ts';
 import type { VolumeLab } from './volume-lab.ts';
