@@ -50,7 +50,7 @@ t.test('scripts/test: an argument that would have no effect is refused', async (
   t.has(parseRequest(['--minutes', '5'], files), { kind: 'budget', minutes: 5 });
   t.strictSame(parseRequest([], files), { kind: 'plain' });
   t.has(parseRequest(['--all', '--shard=1/2'], files), { shard: { index: 1, count: 2 } });
-  const ended = spawnSync(process.execPath, [`${ROOT}/scripts/test.ts`, 'no-such-word']);
+  const ended = spawnSync(process.execPath, [`${ROOT}/scripts/main/test.ts`, 'no-such-word']);
   t.equal(ended.status, 2);
 });
 

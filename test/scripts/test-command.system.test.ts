@@ -40,7 +40,7 @@ t.test('scripts/test: a file that lacks its rights does not count as passed', as
   // Not through the shell script, which would replace outdated modules while other tests use them.
   const { status, stdout } = spawnSync(
     process.execPath,
-    [`${ROOT}/scripts/test.ts`, 'e2e/core.test'],
+    [`${ROOT}/scripts/main/test.ts`, 'e2e/core.test'],
     {
       env: { ...process.env, TEST_MISSING_LAB_RIGHT: 'CAP_SYS_ADMIN' },
       encoding: 'utf8',

@@ -185,10 +185,12 @@ export const FOLDERS: Readonly<Record<string, readonly string[]>> = {
 
   'scripts/lib/package/': INSTALLED,
   'scripts/package': INSTALLED,
+  'scripts/main/package.ts': INSTALLED,
   'scripts/packaging/': [...INSTALLED, ...labs('rollout-last', 'rollout-from')],
   'scripts/lib/release/': labs('release'),
   'scripts/release': labs('release'),
   'scripts/up': [...labs('lab-workstation'), 'test/machine/workstation'],
+  'scripts/main/up.ts': [...labs('lab-workstation'), 'test/machine/workstation'],
   'scripts/skein': [...COMMANDS, ...INSTALLED],
   'docs/dev/extending.md': labs('extending'),
   'docs/operate/log-shipping.md': labs('log-shipping'),

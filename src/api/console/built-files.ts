@@ -18,7 +18,7 @@ const BUILD_DEADLINE_MS = 50_000;
 
 /** Lists the files. A checkout is built by a child process; rejects with its output if that fails. */
 export async function findBuiltFiles(): Promise<BuiltFiles> {
-  const script = join(ROOT, 'scripts/build-console.ts');
+  const script = join(ROOT, 'scripts/main/build-console.ts');
   const folder = existsSync(script)
     ? (await runCommand(process.execPath, [script], { deadlineMs: BUILD_DEADLINE_MS })).trim()
     : join(ROOT, 'console');

@@ -75,6 +75,7 @@ export async function packageRelease(
   const { commit, version } = RELEASES[name];
   await installRelease(name);
   const epoch = await runTool('git', ['-C', ROOT, 'log', '-1', '--format=%ct', commit]);
+  // This is the path up to release 0.5.0. Later releases have scripts/main/package.ts.
   const args = [join(prefixOf(RELEASES[name]), 'scripts/package.ts'), architecture, `--out=${out}`];
   await runTool(process.execPath, args, { SOURCE_DATE_EPOCH: epoch.trim() });
   return join(out, `skein_${version}_${architecture}.deb`);

@@ -3,16 +3,16 @@
 import { access, constants, copyFile, mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { LOOP_HANG_CPU_MS, longStalls } from '../src/lab/access.ts';
-import { LabCluster, labDown, labLoadImage, labUp, readState } from '../src/lab/index.ts';
-import { messageOf } from '../src/lib/errors.ts';
-import { runCommand } from '../src/lib/linux/command.ts';
-import { HELP, parseRequest, type RunRequest } from './lib/conformance/arguments.ts';
-import { type GinkgoRun, logOf, runGinkgo } from './lib/conformance/ginkgo.ts';
-import { KNOWN_DIFFERENCES } from './lib/conformance/known.ts';
-import type { SuiteReport } from './lib/conformance/report.ts';
-import { selectionFlags } from './lib/conformance/selection.ts';
-import { verdictOf } from './lib/conformance/verdict.ts';
+import { LOOP_HANG_CPU_MS, longStalls } from '../../src/lab/access.ts';
+import { LabCluster, labDown, labLoadImage, labUp, readState } from '../../src/lab/index.ts';
+import { messageOf } from '../../src/lib/errors.ts';
+import { runCommand } from '../../src/lib/linux/command.ts';
+import { HELP, parseRequest, type RunRequest } from '../lib/conformance/arguments.ts';
+import { type GinkgoRun, logOf, runGinkgo } from '../lib/conformance/ginkgo.ts';
+import { KNOWN_DIFFERENCES } from '../lib/conformance/known.ts';
+import type { SuiteReport } from '../lib/conformance/report.ts';
+import { selectionFlags } from '../lib/conformance/selection.ts';
+import { verdictOf } from '../lib/conformance/verdict.ts';
 
 /** A lab's pods tolerate a lost node for 2 s, but the specs expect Kubernetes' default. */
 const NODE_FLAGS = ['--default-toleration-seconds=300'];

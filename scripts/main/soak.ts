@@ -1,9 +1,9 @@
 /** Creates and deletes many pods in a lab, and compares the host's resources before and after. */
 
 import { parseArgs } from 'node:util';
-import { messageOf } from '../src/lib/errors.ts';
-import { runSoak } from './benchmarks/soak/soak.ts';
-import { tableOf } from './lib/markdown-table.ts';
+import { messageOf } from '../../src/lib/errors.ts';
+import { runSoak } from '../benchmarks/soak/soak.ts';
+import { tableOf } from '../lib/markdown-table.ts';
 
 const HELP = `scripts/soak [--pods N] [--minutes M] [--seed S]
   --pods     how many pods are created and deleted (default 2000)

@@ -1,18 +1,23 @@
 /** Runs the tests that the command line asks for, fast tiers first (test/README.md). */
 
-import { dirname } from 'node:path';
-import { messageOf } from '../src/lib/errors.ts';
-import { bundle } from './lib/package/bundle.ts';
-import { HELP, parseRequest } from './lib/test-runner/arguments.ts';
-import { changesSince } from './lib/test-runner/changes.ts';
-import { runGate } from './lib/test-runner/gate.ts';
-import { install } from './lib/test-runner/install.ts';
-import { digestOfSources, type KeptResult, Results } from './lib/test-runner/results.ts';
-import { findTests } from './lib/test-runner/run-tests.ts';
-import { Budget, inTurnOrder } from './lib/test-runner/schedule.ts';
-import { describeNotRun, plainFiles, type Shard, shardFiles } from './lib/test-runner/selection.ts';
-import { forwardSigterm } from './lib/test-runner/test-process.ts';
-import { TestRun } from './lib/test-runner/test-run.ts';
+import { join } from 'node:path';
+import { messageOf } from '../../src/lib/errors.ts';
+import { bundle } from '../lib/package/bundle.ts';
+import { HELP, parseRequest } from '../lib/test-runner/arguments.ts';
+import { changesSince } from '../lib/test-runner/changes.ts';
+import { runGate } from '../lib/test-runner/gate.ts';
+import { install } from '../lib/test-runner/install.ts';
+import { digestOfSources, type KeptResult, Results } from '../lib/test-runner/results.ts';
+import { findTests } from '../lib/test-runner/run-tests.ts';
+import { Budget, inTurnOrder } from '../lib/test-runner/schedule.ts';
+import {
+  describeNotRun,
+  plainFiles,
+  type Shard,
+  shardFiles,
+} from '../lib/test-runner/selection.ts';
+import { forwardSigterm } from '../lib/test-runner/test-process.ts';
+import { TestRun } from '../lib/test-runner/test-run.ts';
 import {
   needsStockPrograms,
   presenceOf,
@@ -20,13 +25,13 @@ import {
   TIERS,
   type Tier,
   tierOf,
-} from './lib/test-runner/tiers.ts';
-import { TIMES_FILE, Times } from './lib/test-runner/times.ts';
-import { readImporters, touchedBy } from './lib/test-runner/touched.ts';
+} from '../lib/test-runner/tiers.ts';
+import { TIMES_FILE, Times } from '../lib/test-runner/times.ts';
+import { readImporters, touchedBy } from '../lib/test-runner/touched.ts';
 
 const USAGE_EXIT_CODE = 2;
 
-const root = dirname(import.meta.dirname);
+const root = join(import.meta.dirname, '../..');
 /** The privilege that a lab needs and this process lacks, if any. scripts/test detects it. */
 const missingRight = process.env['TEST_MISSING_LAB_RIGHT'] || undefined;
 const files = await findTests(root);

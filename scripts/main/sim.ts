@@ -6,15 +6,15 @@
 
 const [first, ...rest] = process.argv.slice(2);
 if (first === 'mutations') {
-  const { main } = await import('../test/sim/mutations.ts');
+  const { main } = await import('../../test/sim/mutations.ts');
   await main(rest);
 } else if (first === 'agents') {
-  const { main } = await import('../test/sim/agents/agents.ts');
+  const { main } = await import('../../test/sim/agents/agents.ts');
   await main(rest);
 } else if (first === 'volumes') {
-  const { main } = await import('../test/sim/volumes/volumes.ts');
+  const { main } = await import('../../test/sim/volumes/volumes.ts');
   await main(rest);
 } else {
-  const { main } = await import('../test/sim/sim.ts');
+  const { main } = await import('../../test/sim/sim.ts');
   await main(process.argv.slice(2));
 }

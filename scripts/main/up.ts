@@ -7,19 +7,19 @@ import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { dirname } from 'node:path';
 import { Command, Option } from 'commander';
-import { ignoredVariables, type UpFlags, upOptionsOf, withUpFlags } from '../src/cli/lab-up.ts';
-import { isProxyVariable } from '../src/lab/environment.ts';
-import { labLoadImage, labStatus, labUp } from '../src/lab/index.ts';
-import { LAUNCHER } from '../src/lab/machine-files.ts';
-import { nameFlag } from '../src/lab/session.ts';
-import { loadLab } from '../src/lab/state.ts';
-import { waitUntil } from '../src/lab/wait.ts';
-import { messageOf } from '../src/lib/errors.ts';
-import { joinHostPort } from '../src/lib/ip.ts';
-import { runCommand } from '../src/lib/linux/command.ts';
-import { shellQuote } from '../src/lib/shell-quote.ts';
-import { sudoUser } from '../src/lib/sudo-user.ts';
-import { buildImages } from './lib/images.ts';
+import { ignoredVariables, type UpFlags, upOptionsOf, withUpFlags } from '../../src/cli/lab-up.ts';
+import { isProxyVariable } from '../../src/lab/environment.ts';
+import { labLoadImage, labStatus, labUp } from '../../src/lab/index.ts';
+import { LAUNCHER } from '../../src/lab/machine-files.ts';
+import { nameFlag } from '../../src/lab/session.ts';
+import { loadLab } from '../../src/lab/state.ts';
+import { waitUntil } from '../../src/lab/wait.ts';
+import { messageOf } from '../../src/lib/errors.ts';
+import { joinHostPort } from '../../src/lib/ip.ts';
+import { runCommand } from '../../src/lib/linux/command.ts';
+import { shellQuote } from '../../src/lib/shell-quote.ts';
+import { sudoUser } from '../../src/lib/sudo-user.ts';
+import { buildImages } from '../lib/images.ts';
 
 const { SKEIN_LAB_DIR } = process.env;
 /** The command as the user must type it. */
@@ -134,7 +134,7 @@ The cluster is up. Try:
 
 async function upSite({ name }: UpFlags): Promise<void> {
   // Imported only here, because the module needs packages that only --site installs.
-  const { Site } = await import('../test/reference-site/site.ts');
+  const { Site } = await import('../../test/reference-site/site.ts');
   const site = await Site.up(name, say);
   say(`\n${await site.kubectl('get', 'nodes,pods,pvc,ingress', '-n', 'shop')}`);
   say(`The shop answers: ${await (await site.shop()).greeting()}. Try:

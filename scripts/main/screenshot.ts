@@ -1,12 +1,12 @@
 /** Writes docs/console.png: the overview of a running lab, with one Deployment that cannot start. */
 
 import { join } from 'node:path';
-import { LabCluster, labStatus } from '../src/lab/index.ts';
-import { runCommand } from '../src/lib/linux/command.ts';
-import { launchChromium } from '../test/console/support/browser.ts';
+import { LabCluster, labStatus } from '../../src/lab/index.ts';
+import { runCommand } from '../../src/lib/linux/command.ts';
+import { launchChromium } from '../../test/console/support/browser.ts';
 
-const PICTURE = join(import.meta.dirname, '../docs/console.png');
-const SKEIN = join(import.meta.dirname, 'skein');
+const PICTURE = join(import.meta.dirname, '../../docs/console.png');
+const SKEIN = join(import.meta.dirname, '../skein');
 const MISSING_IMAGE = 'skein-demo:2';
 const BROKEN = `
 apiVersion: apps/v1

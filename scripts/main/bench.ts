@@ -3,11 +3,11 @@
  * be measured, or if a figure misses its limit; goals are only printed.
  */
 
-import { messageOf } from '../src/lib/errors.ts';
-import { type Asked, helpOf, parseArguments } from './benchmarks/common/arguments.ts';
-import { saveResults } from './benchmarks/common/page.ts';
-import { type Part, reportOf } from './benchmarks/common/part.ts';
-import { PARTS, partAgainst } from './benchmarks/parts.ts';
+import { messageOf } from '../../src/lib/errors.ts';
+import { type Asked, helpOf, parseArguments } from '../benchmarks/common/arguments.ts';
+import { saveResults } from '../benchmarks/common/page.ts';
+import { type Part, reportOf } from '../benchmarks/common/part.ts';
+import { PARTS, partAgainst } from '../benchmarks/parts.ts';
 
 const asked = askedOrExit();
 if (asked.help) {

@@ -7,11 +7,11 @@ import { Argument, Command } from 'commander';
 import {
   parsePrivateKey,
   signPackage,
-} from '../src/features/maintenance/packages/package-signature.ts';
-import { messageOf } from '../src/lib/errors.ts';
-import { VERSION } from '../src/lib/version.ts';
-import { buildKind, KINDS, type Kind } from './lib/package/build-package.ts';
-import { buildManual } from './lib/release/manual/build-manual.ts';
+} from '../../src/features/maintenance/packages/package-signature.ts';
+import { messageOf } from '../../src/lib/errors.ts';
+import { VERSION } from '../../src/lib/version.ts';
+import { buildKind, KINDS, type Kind } from '../lib/package/build-package.ts';
+import { buildManual } from '../lib/release/manual/build-manual.ts';
 
 type Target = Kind | 'manual';
 type Options = { readonly out: string; readonly signKey?: string; readonly signOnly?: string[] };
@@ -21,7 +21,7 @@ type Options = { readonly out: string; readonly signKey?: string; readonly signO
  * mirror. The rpms also need rpmbuild.
  */
 const DEFAULT_KINDS = ['npm', 'amd64', 'arm64'];
-const root = join(import.meta.dirname, '..');
+const root = join(import.meta.dirname, '../..');
 
 await new Command('scripts/package')
   .description('Builds packages. Their date is that of the last commit, or SOURCE_DATE_EPOCH.')

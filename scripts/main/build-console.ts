@@ -7,9 +7,9 @@ import { createHash } from 'node:crypto';
 import { existsSync } from 'node:fs';
 import { glob, mkdir, mkdtemp, readdir, readFile, rename, rm, stat } from 'node:fs/promises';
 import { join } from 'node:path';
-import { writeFiles } from './lib/package/stage.ts';
+import { writeFiles } from '../lib/package/stage.ts';
 
-const root = join(import.meta.dirname, '..');
+const root = join(import.meta.dirname, '../..');
 const CACHE = join(root, 'node_modules/.cache/skein-console');
 const SOURCES = [
   'src/console/**/*.{ts,tsx,css,html,svg,json}',
@@ -49,7 +49,7 @@ if (process.getuid?.() === 0) {
 
 const folder = join(CACHE, await hashOfSources());
 if (!existsSync(folder)) {
-  const { buildConsole } = await import('./lib/package/console.ts');
+  const { buildConsole } = await import('../lib/package/console.ts');
   const { files } = await buildConsole(root, 'fast');
   await mkdir(CACHE, { recursive: true });
   const stage = await mkdtemp(`${folder}-`);

@@ -4,18 +4,23 @@
  */
 
 import { Command, InvalidArgumentError, Option } from 'commander';
-import { wholeNumber } from '../src/cli/arguments.ts';
-import { labDown, readState } from '../src/lab/index.ts';
-import { checkLabName } from '../src/lab/plan.ts';
-import { messageOf } from '../src/lib/errors.ts';
-import { endOnSignal } from '../test/e2e/support/interruption.ts';
-import { installRelease, LAST_RELEASE } from '../test/e2e/support/releases.ts';
-import { EVENTS, type EventKind, eventOf, type SiteEvent } from '../test/reference-site/events.ts';
-import { MACHINES, NODES } from '../test/reference-site/machines.ts';
-import { keepEvidence, play } from '../test/reference-site/play.ts';
-import { formatReactions } from '../test/reference-site/reaction-table.ts';
-import { observe, type Scene } from '../test/reference-site/scene.ts';
-import { Site } from '../test/reference-site/site.ts';
+import { wholeNumber } from '../../src/cli/arguments.ts';
+import { labDown, readState } from '../../src/lab/index.ts';
+import { checkLabName } from '../../src/lab/plan.ts';
+import { messageOf } from '../../src/lib/errors.ts';
+import { endOnSignal } from '../../test/e2e/support/interruption.ts';
+import { installRelease, LAST_RELEASE } from '../../test/e2e/support/releases.ts';
+import {
+  EVENTS,
+  type EventKind,
+  eventOf,
+  type SiteEvent,
+} from '../../test/reference-site/events.ts';
+import { MACHINES, NODES } from '../../test/reference-site/machines.ts';
+import { keepEvidence, play } from '../../test/reference-site/play.ts';
+import { formatReactions } from '../../test/reference-site/reaction-table.ts';
+import { observe, type Scene } from '../../test/reference-site/scene.ts';
+import { Site } from '../../test/reference-site/site.ts';
 import {
   drawSteps,
   formatStep,
@@ -23,8 +28,8 @@ import {
   parseKinds,
   parseStep,
   type Step,
-} from '../test/reference-site/steps.ts';
-import { upgrade, upgradeSome } from '../test/reference-site/upgrade.ts';
+} from '../../test/reference-site/steps.ts';
+import { upgrade, upgradeSome } from '../../test/reference-site/upgrade.ts';
 
 type Flags = {
   name: string;

@@ -1,10 +1,10 @@
 /** `scripts/chaos volumes`: random faults under a pod that writes to a replicated volume. */
 
 import { parseArgs } from 'node:util';
-import { checkLabName } from '../src/lab/plan.ts';
-import { messageOf } from '../src/lib/errors.ts';
-import { FAULTS_MAX, runVolumeChaos } from '../test/e2e/replicated-volumes/chaos.ts';
-import { VolumeLab } from '../test/e2e/replicated-volumes/volume-lab.ts';
+import { checkLabName } from '../../src/lab/plan.ts';
+import { messageOf } from '../../src/lib/errors.ts';
+import { FAULTS_MAX, runVolumeChaos } from '../../test/e2e/replicated-volumes/chaos.ts';
+import { VolumeLab } from '../../test/e2e/replicated-volumes/volume-lab.ts';
 
 const HELP = `scripts/chaos volumes [--faults N] [--seed S] [--fs-type xfs|ext4] [--name LAB] [--keep]
   --faults   how many kills, cuts, freezes and power cuts (default 200, at most ${FAULTS_MAX})
