@@ -5,12 +5,20 @@ import { ElectionTimeout } from '../../src/consensus/election-timeout.ts';
 const options = { tickMs: 50, heartbeatMs: 100, electionTicks: 8 };
 const calm = 8;
 const heartbeat = (from = 'b'): Message => ({
-  ...{ type: 'heartbeat', from, to: 'a', term: asTerm(1) },
-  ...{ commit: asIndex(1), readContext: 0 },
+  type: 'heartbeat',
+  from,
+  to: 'a',
+  term: asTerm(1),
+  commit: asIndex(1),
+  readContext: 0,
 });
 const question: Message = { ...heartbeat('a'), to: 'b' } as Message;
 const answer: Message = {
-  ...{ type: 'heartbeat-response', from: 'b', to: 'a', term: asTerm(1), readContext: 0 },
+  type: 'heartbeat-response',
+  from: 'b',
+  to: 'a',
+  term: asTerm(1),
+  readContext: 0,
 };
 
 /** A timeout after a minute without delays, at 60 s. */

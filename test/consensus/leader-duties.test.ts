@@ -38,7 +38,10 @@ function bench({ voters = ['a', 'b', 'c'], learners = [], ...membership }: Bench
     const unfit = () => new Set([...world.unfit, ...(world.impaired.has(id) ? [id] : [])]);
     const duties = new LeaderDuties(
       {
-        ...{ clock, logger: silentLogger, engine, changeContext: () => new Uint8Array() },
+        clock,
+        logger: silentLogger,
+        engine,
+        changeContext: () => new Uint8Array(),
         machine: { silentMs: () => 0 },
         quorumProbe: new QuorumProbe({ mesh: { request }, status: () => node.status() }),
         use: (action) => action(node),

@@ -268,19 +268,26 @@ t.test('membership: a new leader counts only members that answered it as present
   const confState = { ...emptyConfState, voters: ['a', 'b', 'c'] };
   // The core's view right after an election: all peers count as active, and only c has answered.
   const progress = ['a', 'b', 'c'].map((node) => ({
-    ...{ node, state: 'replicate' as const, next: asIndex(9), inflight: 0, learner: false },
-    ...{ match: asIndex(node === 'b' ? 0 : 8), recentlyActive: true },
+    node,
+    state: 'replicate' as const,
+    next: asIndex(9),
+    inflight: 0,
+    learner: false,
+    match: asIndex(node === 'b' ? 0 : 8),
+    recentlyActive: true,
   }));
   const status = {
-    ...{
-      id: 'a',
-      role: 'leader' as const,
-      term: asTerm(2),
-      leader: 'a',
-      transferTarget: undefined,
-    },
-    ...{ commit: asIndex(8), applied: asIndex(8), lastIndex: asIndex(8), firstIndex: asIndex(1) },
-    ...{ confState, progress },
+    id: 'a',
+    role: 'leader' as const,
+    term: asTerm(2),
+    leader: 'a',
+    transferTarget: undefined,
+    commit: asIndex(8),
+    applied: asIndex(8),
+    lastIndex: asIndex(8),
+    firstIndex: asIndex(1),
+    confState,
+    progress,
   };
   const pilot = new Autopilot(new VirtualClock(), silentLogger, { votersMax: 1 });
   t.match(pilot.observe(status), [{ kind: 'add-learner', node: 'b' }], 'not c, who may be needed');

@@ -106,7 +106,9 @@ function reporter() {
   const reports = new LinkReports({ ...withInbox(mesh), clock });
   const direct = { dialledBy: 'self', behindNat: false, peerBehindNat: false } as const;
   return {
-    ...{ reports, world, clock },
+    reports,
+    world,
+    clock,
     path: (peer: string, path?: Partial<PeerPath>) =>
       listener(peer, path && { ...direct, peer, ...path }),
     receive: (from: string, body: unknown) => serve(body, from, new AbortController().signal),

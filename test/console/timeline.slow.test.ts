@@ -58,7 +58,10 @@ for (const name of [DEAD, 'other']) {
   await c.client.create('Event', {
     metadata: { namespace, name },
     involvedObject: { apiVersion: 'v1', kind: 'Pod', namespace, name },
-    ...{ type: 'Warning', reason: 'Unhealthy', message: 'the probe failed', lastTimestamp: iso(3) },
+    type: 'Warning',
+    reason: 'Unhealthy',
+    message: 'the probe failed',
+    lastTimestamp: iso(3),
   });
 }
 const subject = { apiVersion: 'v1', kind: 'Pod', namespace, name: DEAD };

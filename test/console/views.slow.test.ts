@@ -29,16 +29,14 @@ for (let step = 0; step < 240; step++) {
 }
 let restarts = 0;
 const actor = (path: string, more = {}): ActorTree => ({
-  ...{
-    path,
-    depth: 0,
-    capacity: 1024,
-    processed: 1200,
-    rate: 2.5,
-    restarts: 0,
-    children: [],
-    ...more,
-  },
+  path,
+  depth: 0,
+  capacity: 1024,
+  processed: 1200,
+  rate: 2.5,
+  restarts: 0,
+  children: [],
+  ...more,
 });
 const members: Members = {
   names: () => ['a'],

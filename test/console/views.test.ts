@@ -97,11 +97,9 @@ t.test('views: the map marks each kind of broken link, and no boxes overlap', as
     ],
     routes: [
       {
-        ...{
-          apiVersion: 'gateway.networking.k8s.io/v1',
-          kind: 'HTTPRoute',
-          metadata: { namespace, name: 'api' },
-        },
+        apiVersion: 'gateway.networking.k8s.io/v1',
+        kind: 'HTTPRoute',
+        metadata: { namespace, name: 'api' },
         spec: {
           rules: [
             {
@@ -148,7 +146,13 @@ t.test('views: the map marks each kind of broken link, and no boxes overlap', as
 
 t.test('views: a closed actor shows the restarts below it', async (t) => {
   const actor = (path: string, restarts: number, ...children: ActorTree[]): ActorTree => ({
-    ...{ path, restarts, children, depth: 0, capacity: 8, processed: 0, rate: 0 },
+    path,
+    restarts,
+    children,
+    depth: 0,
+    capacity: 8,
+    processed: 0,
+    rate: 0,
   });
   const root = actor('/a', 0, actor('/a/pods', 1, actor('/a/pods/web', 2)), actor('/a/dns', 0));
   const rows = (toggled: string[], filter = '') =>

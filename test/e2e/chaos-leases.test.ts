@@ -39,7 +39,9 @@ const skein = (host: string, ...args: string[]) => cluster.tryOnHost(host, [SKEI
 const podOn = async (host: string) => (await chaos.pods(host))[0] as Pod;
 const mainOn = async (host: string) => (await podOn(host)).status?.containerStatuses?.[0];
 const failure = (host: string, more: object = {}) => ({
-  ...{ action: 'pod-failure', mode: 'all', selector: byApp(host) },
+  action: 'pod-failure',
+  mode: 'all',
+  selector: byApp(host),
   ...more,
 });
 

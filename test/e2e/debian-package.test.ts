@@ -198,12 +198,17 @@ async function powerOffAndOn(t: Test, host: DebianHost): Promise<string> {
   const main = `trap 'echo TERM >> log; until [ -e go ]; do sleep 1; done; echo done >> log; exit' TERM
     echo started >> log; while :; do sleep 3600 & wait; done`;
   const container = {
-    ...{ name, image: 'web:1', workingDir: '/out', command: ['sh', '-c', main] },
+    name,
+    image: 'web:1',
+    workingDir: '/out',
+    command: ['sh', '-c', main],
     volumeMounts: [{ name: 'out', mountPath: '/out' }],
     lifecycle: { preStop: { exec: { command: ['sh', '-c', 'echo preStop >> /out/log'] } } },
   };
   const spec = {
-    ...{ nodeName: host.plan.name, terminationGracePeriodSeconds: 100, containers: [container] },
+    nodeName: host.plan.name,
+    terminationGracePeriodSeconds: 100,
+    containers: [container],
     volumes: [{ name: 'out', hostPath: { path: '/srv' } }],
   };
   await kubectl('run', name, '--image=web:1', `--overrides=${JSON.stringify({ spec })}`);

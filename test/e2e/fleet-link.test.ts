@@ -48,12 +48,17 @@ t.test("fleet link: it passes the hub's Ingress at port 443, and a follower", as
   const items = [
     { apiVersion: 'v1', kind: 'Service', metadata, spec: { ports } },
     {
-      ...{ apiVersion: 'discovery.k8s.io/v1', kind: 'EndpointSlice', metadata, ports },
+      apiVersion: 'discovery.k8s.io/v1',
+      kind: 'EndpointSlice',
+      metadata,
+      ports,
       addressType: 'IPv4',
       endpoints: [{ addresses: [hub.address(follower)] }],
     },
     {
-      ...{ apiVersion: 'networking.k8s.io/v1', kind: 'Ingress', metadata },
+      apiVersion: 'networking.k8s.io/v1',
+      kind: 'Ingress',
+      metadata,
       spec: { rules: [{ http: { paths } }] },
     },
   ];

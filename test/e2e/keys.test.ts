@@ -18,9 +18,13 @@ const ACCOUNT = '/var/run/secrets/kubernetes.io/serviceaccount';
 const FIRST = '/tmp';
 
 const podOn = (nodeName: string) => ({
-  ...{ apiVersion: 'v1', kind: 'Pod', metadata: { name: nodeName } },
+  apiVersion: 'v1',
+  kind: 'Pod',
+  metadata: { name: nodeName },
   spec: {
-    ...{ nodeName, terminationGracePeriodSeconds: 0, tolerations: [{ operator: 'Exists' }] },
+    nodeName,
+    terminationGracePeriodSeconds: 0,
+    tolerations: [{ operator: 'Exists' }],
     containers: [idle({ image: IMAGE })],
   },
 });

@@ -118,7 +118,9 @@ async function newMachines(t: Test) {
   const kubectl = (...args: string[]) =>
     run('node1', 'kubectl', `--kubeconfig=${DEFAULT_DATA_DIR}/admin.kubeconfig`, ...args);
   return {
-    ...{ lab, kubectl, settingsOf },
+    lab,
+    kubectl,
+    settingsOf,
     skein: (...args: string[]) => run('node1', SKEIN, ...args),
     async start(host: string, ...args: string[]) {
       const node = await cluster.spawnOnHost(host, [SKEIN, ...args, ...settingsOf(host)]);

@@ -47,8 +47,14 @@ t.teardown(end);
 
 t.test('witness: the loss of any one of the three loses no acknowledged write', async (t) => {
   const { verdict, clients, kept } = await runChaos({
-    ...{ seed: 1, schedule, minutes: MINUTES_MAX, loopCpuMsMax: LOOP_HANG_CPU_MS },
-    ...{ program: SKEIN, nodes: 2, witness: true, name: NAME },
+    seed: 1,
+    schedule,
+    minutes: MINUTES_MAX,
+    loopCpuMsMax: LOOP_HANG_CPU_MS,
+    program: SKEIN,
+    nodes: 2,
+    witness: true,
+    name: NAME,
     keepBelow: '/var/tmp/skein-chaos',
     report: (line) => t.comment(line),
   });

@@ -10,7 +10,10 @@ const AT_WITNESS = '--data-dir=/var/lib/skein';
 const MARKER = 'a-text-that-no-witness-may-read';
 
 const cluster = await TestCluster.start(t, {
-  ...{ name: 'e2e-witness', nodes: 2, witness: true, images: false },
+  name: 'e2e-witness',
+  nodes: 2,
+  witness: true,
+  images: false,
   nats: [{ hosts: ['node1', 'node2'] }],
 });
 const skein = (host: string, ...args: string[]) => cluster.tryOnHost(host, [SKEIN, ...args]);

@@ -43,7 +43,10 @@ export async function startChartWorld(t: Test, program: string) {
   const controller = createChartsController(
     { client, clock, logger, random },
     {
-      ...{ nodeName: 'n1', chartsDir: '/none', program, apiUrl: server.url },
+      nodeName: 'n1',
+      chartsDir: '/none',
+      program,
+      apiUrl: server.url,
       kubeconfig: (token) =>
         kubeconfigText({ server: server.url, authorityPem, credentials: { token } }),
       objectApiAs: (writer: Writer) =>

@@ -62,7 +62,9 @@ const member = (name: string) => ({ peer: name, node: name, addresses: [], api: 
 const TEXTS = 'clusterId clusterCidr serviceCidr node peer caCertificatePem caKeyPem tokenKeyPem';
 const NODE_FILE = {
   ...Object.fromEntries(TEXTS.split(' ').map((field) => [field, 'a'])),
-  ...{ members: ['a', 'b'].map(member), founder: true, settled: true },
+  members: ['a', 'b'].map(member),
+  founder: true,
+  settled: true,
 };
 
 async function setUp(t: Test, given: Case) {

@@ -28,8 +28,12 @@ t.test('doctor: without a node, the proxy, the mirrors and the issuer are tried'
   const privateRegistry = `${dataDir}/registries.yaml`;
   writeFileSync(privateRegistry, JSON.stringify(registries));
   const flags = {
-    ...{ dataDir, privateRegistry, dockerSocket: `${dataDir}/none`, advertiseAddress: '192.0.2.1' },
-    ...{ oidcIssuerUrl: `https://login.company.test:${issuer}`, oidcClientId: 'skein' },
+    dataDir,
+    privateRegistry,
+    dockerSocket: `${dataDir}/none`,
+    advertiseAddress: '192.0.2.1',
+    oidcIssuerUrl: `https://login.company.test:${issuer}`,
+    oidcClientId: 'skein',
   };
   const findings = await diagnoseOutbound(resolveConfig({ flags, environment: {} }).config);
   t.equal(findings.length, 3);

@@ -7,13 +7,11 @@ async function checksWith(objects: number): Promise<string> {
   const core = {
     store: { usage: () => ({ objects, bytes: 0 }), get: () => undefined },
     cluster: { node: 'w', clusterCidr: '10.244.0.0/16', serviceCidr: '10.96.0.0/12' },
-    ...{
-      uplink: {},
-      mesh: {},
-      membership: { replicas: [] },
-      nodeAddresses: [],
-      detectedAddresses: [],
-    },
+    uplink: {},
+    mesh: {},
+    membership: { replicas: [] },
+    nodeAddresses: [],
+    detectedAddresses: [],
   };
   const health = {
     pods: { runtimeProblem: () => undefined },

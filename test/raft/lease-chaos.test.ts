@@ -43,7 +43,11 @@ class Host {
       if (event === 'lease-read') this.read = Number(facts['index']);
     };
     this.member = new Member(id, bootstrapDisk(voters), {
-      ...{ id, lease, trace, electionTicks: 6, heartbeatTicks: 2 },
+      id,
+      lease,
+      trace,
+      electionTicks: 6,
+      heartbeatTicks: 2,
       random: () => random.float(),
     });
   }

@@ -20,7 +20,9 @@ function logUpTo(last: number): Entry[] {
   for (let index = 2; index <= last; index++) {
     const config = index === 3;
     entries.push({
-      ...{ index: asIndex(index), term: asTerm(2), kind: config ? 'config' : 'data' },
+      index: asIndex(index),
+      term: asTerm(2),
+      kind: config ? 'config' : 'data',
       data: config ? addB : bytes(`write ${index}`),
     });
   }
@@ -62,8 +64,13 @@ t.test('votes: a request without a commit index is answered', async (t) => {
   const cluster = afterTheCrash();
   const b = cluster.get('b');
   const request: Message = {
-    ...{ type: 'pre-vote', from: 'a', to: 'b', term: asTerm(3) },
-    ...{ lastIndex: asIndex(5), lastTerm: asTerm(2), transfer: false },
+    type: 'pre-vote',
+    from: 'a',
+    to: 'b',
+    term: asTerm(3),
+    lastIndex: asIndex(5),
+    lastTerm: asTerm(2),
+    transfer: false,
   };
   b.node.step(request);
   t.match(b.take(), [{ type: 'pre-vote-response', reject: true }]);
@@ -74,9 +81,15 @@ t.test('votes: a commit index whose term does not match the log is ignored', asy
   const cluster = afterTheCrash();
   const b = cluster.get('b');
   b.node.step({
-    ...{ type: 'pre-vote', from: 'a', to: 'b', term: asTerm(3) },
-    ...{ lastIndex: asIndex(5), lastTerm: asTerm(1), transfer: false },
-    ...{ commit: asIndex(4), commitTerm: asTerm(1) },
+    type: 'pre-vote',
+    from: 'a',
+    to: 'b',
+    term: asTerm(3),
+    lastIndex: asIndex(5),
+    lastTerm: asTerm(1),
+    transfer: false,
+    commit: asIndex(4),
+    commitTerm: asTerm(1),
   });
   t.equal(b.node.status().commit, 1);
 });

@@ -210,7 +210,11 @@ t.test('lost writes: the file hides Secrets, and its manifests can be applied', 
 });
 
 const created = (resource: string, object: object): KeptWrite => ({
-  ...{ key: '', resource, name: 'pvc-1', object, routine: false },
+  key: '',
+  resource,
+  name: 'pvc-1',
+  object,
+  routine: false,
   change: 'created',
   inCluster: 'absent',
 });

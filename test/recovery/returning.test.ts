@@ -199,7 +199,9 @@ async function awaiting() {
   });
   const look = (detail?: string) =>
     checkAwaited({
-      ...{ store, log, event: async () => {} },
+      store,
+      log,
+      event: async () => {},
       askRefusal: async () => (detail ? { kind: 'superseded', detail } : undefined),
     });
   return { store, look };

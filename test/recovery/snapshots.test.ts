@@ -35,7 +35,11 @@ async function setUp(t: Test, clock = new VirtualClock()) {
   const paths = dataPaths(`${testdir(t, { data: {} })}/data`);
   const { state, cluster, clusterKey, apply } = source();
   const replica: BackupComponents = {
-    ...{ state, cluster, clock, product: '1.2.3', keyring: { keys: cluster } },
+    state,
+    cluster,
+    clock,
+    product: '1.2.3',
+    keyring: { keys: cluster },
     store: { readBarrier: async () => {} },
     consensus: { status: () => ({ term: asTerm(5) }), levels: () => ({ level: 2 }) } as never,
   };
@@ -43,7 +47,10 @@ async function setUp(t: Test, clock = new VirtualClock()) {
   const passphrasePath = paths.snapshotPassphrase;
   const options = { directory, passphrasePath, retention: 2, reserveBytes: 0 };
   return {
-    ...{ paths, replica, options, directory },
+    paths,
+    replica,
+    options,
+    directory,
     take: (more: Partial<BackupComponents> = {}, reserveBytes = 0) =>
       takeSnapshot({ ...replica, ...more }, { ...options, reserveBytes }, signal),
     rotate() {

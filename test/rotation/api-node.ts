@@ -145,7 +145,14 @@ async function startServices(context: NodeContext): Promise<Client> {
   serveWorkerRequests(context, { gateway, api, diagnostics }, serveJoining(context, client));
   const rotation = await keepKeys(context, { api, client, secrets });
   const routes = controlRoutes({
-    ...{ ...shared, core, config, client, actors, secrets, rotation, version },
+    ...shared,
+    core,
+    config,
+    client,
+    actors,
+    secrets,
+    rotation,
+    version,
     images: {} as never,
     health: () => [],
   });

@@ -8,8 +8,11 @@ const NOW_MS = Date.UTC(2030, 0, 1);
 const GRACE_MS = 3_600_000;
 const nodes = ['a', 'b', 'c'];
 const recordOf = (phase: RotationRecord['phase'], pending = nodes): RotationRecord => ({
-  ...{ generation: 1, graceMs: GRACE_MS, sinceMs: NOW_MS },
-  ...{ phase, pending },
+  generation: 1,
+  graceMs: GRACE_MS,
+  sinceMs: NOW_MS,
+  phase,
+  pending,
 });
 const seen = (afterMs: number, answers: Record<string, Answer> = {}) => ({
   nodes,

@@ -41,8 +41,10 @@ async function freePort(): Promise<number> {
 }
 
 const settingsOf = async (nodeName: string): Promise<ApiNodeSettings> => ({
-  ...{ nodeName, dataDir: `${root}/${nodeName}` },
-  ...{ apiPort: await freePort(), meshPort: await freePort() },
+  nodeName,
+  dataDir: `${root}/${nodeName}`,
+  apiPort: await freePort(),
+  meshPort: await freePort(),
 });
 const [one, two, three] = [
   await settingsOf('one'),
@@ -163,8 +165,12 @@ async function askAggregated(name: string): Promise<string> {
     await create('/apis/apiregistration.k8s.io/v1/apiservices', {
       metadata: { name: 'v1.wardle.example.com' },
       spec: {
-        ...{ group: 'wardle.example.com', version: 'v1', service: { ...service, port } },
-        ...{ groupPriorityMinimum: 2000, versionPriority: 10, insecureSkipTLSVerify: true },
+        group: 'wardle.example.com',
+        version: 'v1',
+        service: { ...service, port },
+        groupPriorityMinimum: 2000,
+        versionPriority: 10,
+        insecureSkipTLSVerify: true,
       },
     });
     await kubectl(ADMIN, 'wait', '--for=condition=Available', '--timeout=20s', apiService);
@@ -192,7 +198,9 @@ await start(two, await joinToken());
 const ADMIN = dataPaths(one.dataDir).adminKubeconfig;
 const annotations = { 'kubernetes.io/service-account.name': 'default' };
 const secret = {
-  ...{ apiVersion: 'v1', kind: 'Secret', type: 'kubernetes.io/service-account-token' },
+  apiVersion: 'v1',
+  kind: 'Secret',
+  type: 'kubernetes.io/service-account-token',
   metadata: { name: 'robot', annotations },
 };
 await until(
@@ -200,8 +208,11 @@ await until(
 );
 await create(SECRETS, secret);
 const first = {
-  ...{ admin: await adminOf(one), robot: await robot(), session: await signIn() },
-  ...{ file: await fileOf(one), keyIds: await publishedKeyIds() },
+  admin: await adminOf(one),
+  robot: await robot(),
+  session: await signIn(),
+  file: await fileOf(one),
+  keyIds: await publishedKeyIds(),
 };
 await writeFile(`${root}/passphrase`, PASSPHRASE, { mode: 0o600 });
 await askAggregated('old');

@@ -56,7 +56,9 @@ export async function worldOf(t: Test, { keys, level = 4, witness }: WorldOption
     consensus: { levels: { understood: { min: 1, max: level }, product: 'x', raiseAfterMs: 50 } },
     storage: (nodeId) =>
       createFileStorage({
-        ...{ clusterId: 'test', segmentBytes: 64 * 1024, nodeId },
+        clusterId: 'test',
+        segmentBytes: 64 * 1024,
+        nodeId,
         directory: `${directory}/${nodeId}`,
         ...(nodeId === 'w' && stored && { stored }),
       }),
@@ -129,7 +131,12 @@ export async function worldOf(t: Test, { keys, level = 4, witness }: WorldOption
     });
   }
   return {
-    ...{ first, cluster, directory, hooks, keyringOf, startWitness },
+    first,
+    cluster,
+    directory,
+    hooks,
+    keyringOf,
+    startWitness,
     async killWitness() {
       // A second call of stop() would not wait for the files to be closed.
       const stopped = cluster.witness().stop();

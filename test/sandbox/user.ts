@@ -29,8 +29,11 @@ export class User {
   private constructor(root: string) {
     this.root = root;
     this.env = {
-      ...{ PATH: process.env['PATH'], HOME: `${root}/home`, TMPDIR: `${root}/tmp` },
-      ...{ NODE_COMPILE_CACHE: `${root}/cache`, KUBECACHEDIR: `${root}/cache` },
+      PATH: process.env['PATH'],
+      HOME: `${root}/home`,
+      TMPDIR: `${root}/tmp`,
+      NODE_COMPILE_CACHE: `${root}/cache`,
+      KUBECACHEDIR: `${root}/cache`,
       KUBECONFIG: `${root}/home/absent`,
     };
   }

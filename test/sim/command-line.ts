@@ -81,9 +81,15 @@ export function readAsked(values: Values, help: string): Asked | undefined {
     return undefined;
   }
   return {
-    ...{ seeds: Number(seeds), from: Number(from), step: Number(step), seconds: Number(seconds) },
-    ...{ jobs: Number(jobs), events: Number(events) },
-    ...{ trace, quiet, keepGoing: values['keep-going'] },
+    seeds: Number(seeds),
+    from: Number(from),
+    step: Number(step),
+    seconds: Number(seconds),
+    jobs: Number(jobs),
+    events: Number(events),
+    trace,
+    quiet,
+    keepGoing: values['keep-going'],
   };
 }
 

@@ -26,7 +26,9 @@ const metaAt = (index: number): SnapshotMeta => ({
   confState,
 });
 const entryAt = (index: number): Entry => ({
-  ...{ index: asIndex(index), term: asTerm(1), kind: 'data' },
+  index: asIndex(index),
+  term: asTerm(1),
+  kind: 'data',
   data: Buffer.from(`entry ${index}`),
 });
 const hardState = { term: asTerm(1), vote: undefined, commit: asIndex(1) };

@@ -17,13 +17,19 @@ const never = Number.POSITIVE_INFINITY;
 
 function history(...told: readonly Told[]): Operation[] {
   return told.map(({ input, at: [asked, answered], output, follows }, client) => ({
-    ...{ client: `c${client}`, group: 'g', input, asked, answered, output },
+    client: `c${client}`,
+    group: 'g',
+    input,
+    asked,
+    answered,
+    output,
     ...(follows === undefined ? {} : { follows }),
   }));
 }
 
 const write = (at: Told['at'], values: Values, expect: Values = {}): Told => ({
-  ...{ input: { kind: 'transact', expect, write: values }, at },
+  input: { kind: 'transact', expect, write: values },
+  at,
   output: at[1] === never ? undefined : { kind: 'committed' },
 });
 const conflict = (at: Told['at'], values: Values, expect: Values): Told => ({
@@ -31,7 +37,8 @@ const conflict = (at: Told['at'], values: Values, expect: Values): Told => ({
   output: { kind: 'conflict' },
 });
 const read = (at: Told['at'], values: Values): Told => ({
-  ...{ input: { kind: 'read', keys: Object.keys(values) }, at },
+  input: { kind: 'read', keys: Object.keys(values) },
+  at,
   output: { kind: 'values', values },
 });
 

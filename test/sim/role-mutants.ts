@@ -13,7 +13,10 @@ const amidRaces = (of: Mutant): Mutant => ({
   ...of,
   adjust: (drawn) => ({
     ...switchOff(Object.keys(switches))(drawn),
-    ...{ founders: 1, foundedAlone: false, membersMax: 1, faultyMs: 20_000 },
+    founders: 1,
+    foundedAlone: false,
+    membersMax: 1,
+    faultyMs: 20_000,
     disk: { ...drawn.disk, floorMs: 10, meanMs: 10 },
     clients: {
       ...drawn.clients,

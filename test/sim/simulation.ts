@@ -78,7 +78,10 @@ export async function runSeed(seed: number, options: RunOptions = {}): Promise<O
   const { checkers, steps, blows } = run;
   const failure = world.failure === undefined ? undefined : asFailure(world.failure, world.nowMs);
   return {
-    ...{ seed, failure, steps, blows },
+    seed,
+    failure,
+    steps,
+    blows,
     simulatedMs: world.nowMs,
     committed: checkers.history.lastIndex,
     elections: checkers.elections.elections,
@@ -134,7 +137,9 @@ class Run {
       join: (kind) => this.#join(kind),
     });
     this.#nemesis = new Nemesis({
-      ...{ ...shared, random: random.fork(), spared: new Set(options.spare) },
+      ...shared,
+      random: random.fork(),
+      spared: new Set(options.spare),
       maySpare: (host) => this.#maySpare(host),
       lost: (host) => this.#operator.lost(host),
     });
@@ -184,7 +189,12 @@ class Run {
     keyOperator?.end();
     flood.end();
     const liveness: LivenessComponents = {
-      ...{ world, hosts, checkers, clients, options, network: this.#network },
+      world,
+      hosts,
+      checkers,
+      clients,
+      options,
+      network: this.#network,
       random: random.fork(),
       runUntil: (done, limitMs) => this.#turns.until(done, limitMs),
     };
@@ -250,8 +260,12 @@ class Run {
     const random = this.#random.fork();
     const host: Host = new Host(id, {
       isWitness,
-      ...{ world: this.#world, network: this.#network, connections: this.#connections },
-      ...{ checkers: this.checkers, options: this.#options, random: this.#random.fork() },
+      world: this.#world,
+      network: this.#network,
+      connections: this.#connections,
+      checkers: this.checkers,
+      options: this.#options,
+      random: this.#random.fork(),
       started: (_, process) => {
         const options = this.#options.clients;
         hostSingleton(process, { world: this.#world, random, options });

@@ -41,12 +41,21 @@ export function volumeWith(copies: Copy[], status: Partial<VolumeStatus> = {}): 
     kind: 'ReplicatedVolume',
     metadata: { name: VOLUME },
     spec: {
-      ...{ sizeBytes, fsType: 'xfs', rebuildBytesPerSecond: 2 ** 25, replaceAfterSeconds: 600 },
+      sizeBytes,
+      fsType: 'xfs',
+      rebuildBytesPerSecond: 2 ** 25,
+      replaceAfterSeconds: 600,
       owner: { kind: 'PersistentVolumeClaim', namespace: 'default', name: 'data', uid: 'uid' },
     },
     status: {
-      ...{ cluster: 'test', epoch: 5, copies, seededAt: SINCE, isProvisioned: true },
-      ...{ deviceBytes: sizeBytes, fileSystemBytes: sizeBytes, ...status },
+      cluster: 'test',
+      epoch: 5,
+      copies,
+      seededAt: SINCE,
+      isProvisioned: true,
+      deviceBytes: sizeBytes,
+      fileSystemBytes: sizeBytes,
+      ...status,
     },
   };
 }

@@ -106,7 +106,9 @@ export async function startWitness(t: Test) {
     return (await callControl<WitnessReport>(controlSocketPath(root), request)).sites;
   };
   return {
-    ...{ root, post, list },
+    root,
+    post,
+    list,
     async join(token: string, more: object = {}) {
       const place = { advertiseAddress: '127.0.0.1', bindAddress: '127.0.0.1' };
       const settings = { ...place, nodeName: 'w', meshPort: await freePort(), ...more };

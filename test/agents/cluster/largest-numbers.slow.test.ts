@@ -22,7 +22,8 @@ const MODES: Readonly<Record<string, readonly Fields[]>> = {
   Job: [
     { completionMode: 'Indexed', completions: LARGEST },
     {
-      ...{ completionMode: 'Indexed', completions: LARGEST },
+      completionMode: 'Indexed',
+      completions: LARGEST,
       successPolicy: { rules: [{ succeededIndexes: ALL_INDEXES }] },
     },
   ],

@@ -13,7 +13,11 @@ import { putWorker } from '../../../src/membership/workers.ts';
 import { node, TestCluster } from './support.ts';
 
 const facts = (name: string, role: NodeRole, more: Partial<RoleFacts> = {}): RoleFacts => ({
-  ...{ name, role, zone: undefined, isReady: true, lostForMs: 0 },
+  name,
+  role,
+  zone: undefined,
+  isReady: true,
+  lostForMs: 0,
   ...more,
 });
 

@@ -108,7 +108,11 @@ t.test('stamps: a Job that ended or failed in the future goes on and goes away',
       phase: 'Failed',
       containerStatuses: [
         {
-          ...{ name: 'a', image: 'a', imageID: '', ready: false, restartCount: 0 },
+          name: 'a',
+          image: 'a',
+          imageID: '',
+          ready: false,
+          restartCount: 0,
           state: { terminated: { exitCode: 1, finishedAt: AHEAD } },
         },
       ],

@@ -58,7 +58,10 @@ t.test('authorization webhook: it is sent the request, and cached by its answer'
       metadata: {},
       spec: {
         resourceAttributes: {
-          ...{ namespace: 'default', verb: 'list', version: 'v1', resource: 'pods' },
+          namespace: 'default',
+          verb: 'list',
+          version: 'v1',
+          resource: 'pods',
           fieldSelector: {
             requirements: [{ key: 'spec.nodeName', operator: 'In', values: ['n1'] }],
           },

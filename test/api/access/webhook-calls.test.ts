@@ -213,7 +213,8 @@ t.test('webhook calls: all three webhooks follow a token file that rotates', asy
     authorizationWebhookConfigFile: path,
     auditWebhookConfigFile: path,
     auditPolicyFile: await hook.write('policy', {
-      ...{ apiVersion: 'audit.k8s.io/v1', kind: 'Policy' },
+      apiVersion: 'audit.k8s.io/v1',
+      kind: 'Policy',
       rules,
     }),
   });

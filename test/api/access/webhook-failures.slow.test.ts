@@ -23,8 +23,13 @@ const user = { name: 'ann', groups: [] };
 const DOWN: Respond = () => 403;
 
 const reading = (resource: string, name: string) => ({
-  ...{ user, verb: 'get', group: '', resource, subresource: '' },
-  ...{ namespace: 'default', name },
+  user,
+  verb: 'get',
+  group: '',
+  resource,
+  subresource: '',
+  namespace: 'default',
+  name,
 });
 const pods = (length: number) => Array.from({ length }, (_, at) => reading('pods', `p${at}`));
 
@@ -123,8 +128,10 @@ t.test('webhook failures: a permission that admission cannot check gives 503', a
   await api.create(`${RBAC}/namespaces/default/roles`, { metadata: { name: 'owned' } });
   const adopt = { ...sign, body: { metadata: { ownerReferences: [pod] } } };
   const experiment = {
-    ...{ context: { user }, verbs: { permissions: { authorizer: api.authorizer } } },
-    ...{ target: { kind: { group: 'chaos-mesh.org', plural: 'podchaos' } }, object: { metadata } },
+    context: { user },
+    verbs: { permissions: { authorizer: api.authorizer } },
+    target: { kind: { group: 'chaos-mesh.org', plural: 'podchaos' } },
+    object: { metadata },
   } as unknown as AdmissionRequest;
   const right = { verb: 'delete', group: '', resource: 'pods', field: 'spec', why: 'it kills' };
   const kubelet = { user, method: 'GET', root: 'pods', nodeName: 'n1' };

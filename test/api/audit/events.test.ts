@@ -157,15 +157,19 @@ t.test('audit: a hanging disk does not block requests, and losses are counted', 
   let lost = 0;
   const file = await openLogFile(
     {
-      ...{ clock: systemClock, log: silentLogger },
+      clock: systemClock,
+      log: silentLogger,
       onLost: (events) => {
         lost += events;
       },
       write: () => new Promise(() => {}),
     },
     {
-      ...{ path: join(testdir(t), 'audit.log'), queueBytesMax: 2_000 },
-      ...{ fileBytesMax: 1_000_000, backupsMax: 1, ageDaysMax: 1 },
+      path: join(testdir(t), 'audit.log'),
+      queueBytesMax: 2_000,
+      fileBytesMax: 1_000_000,
+      backupsMax: 1,
+      ageDaysMax: 1,
     },
   );
   const parts = { sinks: [file], clock: systemClock, metrics: new Registry() };

@@ -17,7 +17,11 @@ function request(text: string): AuditedRequest {
   return {
     user: ann,
     verb,
-    ...{ group, resource, subresource, namespace, name },
+    group,
+    resource,
+    subresource,
+    namespace,
+    name,
   } as AuditedRequest;
 }
 

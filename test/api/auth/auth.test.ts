@@ -204,7 +204,10 @@ t.test("tokens: a pod's token of 1970 is valid once the clock is set", async (t)
   const keys = fixedTokenKeys(await createTokenKey());
   const tokens = createServiceAccountTokens({ clock, live: { uidOf: () => 'u1' } }, { keys });
   const { token } = await tokens.issue({
-    ...{ namespace: 'default', serviceAccount: 'robot', serviceAccountUid: 'u1', audiences: [] },
+    namespace: 'default',
+    serviceAccount: 'robot',
+    serviceAccountUid: 'u1',
+    audiences: [],
     expirationSeconds: 3607,
     boundObject: { kind: 'Pod', name: 'p', uid: 'u1' },
   });

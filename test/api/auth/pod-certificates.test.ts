@@ -145,7 +145,9 @@ t.test(
     const account = (await server.ask('/api/v1/namespaces/default/serviceaccounts/default')).body;
     const specOf = async (name: string) => ({
       ...SPEC,
-      ...{ nodeName: name, podName: name, serviceAccountUID: account.metadata.uid },
+      nodeName: name,
+      podName: name,
+      serviceAccountUID: account.metadata.uid,
       nodeUID: (await server.create('/api/v1/nodes', { metadata: { name } })).body.metadata.uid,
       podUID: (await server.create(PODS, podWith(name, { podCertificate: SOURCE }))).body.metadata
         .uid,

@@ -164,9 +164,14 @@ t.test('refusals: the kubelet API logs its own, and takes a large token', async 
   const ca = api.authority.certificatePem;
   const kubelet = await startKubeletServer(
     {
-      ...{ ...api, nodeName: 'n1', catalog: new KindCatalog(fixedKinds(allKinds)) },
-      ...{ streamsFor: () => undefined, usage: async () => [], health: [] },
-      ...{ clock: systemClock, logger: silentLogger },
+      ...api,
+      nodeName: 'n1',
+      catalog: new KindCatalog(fixedKinds(allKinds)),
+      streamsFor: () => undefined,
+      usage: async () => [],
+      health: [],
+      clock: systemClock,
+      logger: silentLogger,
     },
     { host: '127.0.0.1', port: 0, tls: { ...api.serving, authorityPems: [ca] } },
   );

@@ -244,7 +244,10 @@ export async function startServer(t: Test, options: HarnessOptions = {}): Promis
     ofConsole === false
       ? undefined
       : new ConsoleGate({
-          ...{ store, keys, clock: systemClock, servers: () => [] },
+          store,
+          keys,
+          clock: systemClock,
+          servers: () => [],
           authenticator: () => authenticator,
           openId: access?.openId,
           ...ofConsole,

@@ -146,8 +146,12 @@ export const SAMPLES: Readonly<Record<string, object>> = {
   PodCertificateRequest: {
     spec: {
       signerName: 'example.com/pods',
-      ...{ podName: 'a', podUID: '1', nodeName: 'n', nodeUID: '2' },
-      ...{ serviceAccountName: 'default', serviceAccountUID: '3' },
+      podName: 'a',
+      podUID: '1',
+      nodeName: 'n',
+      nodeUID: '2',
+      serviceAccountName: 'default',
+      serviceAccountUID: '3',
       stubPKCS10Request: STUB_REQUEST,
     },
   },

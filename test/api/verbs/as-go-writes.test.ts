@@ -13,7 +13,11 @@ t.test('create: lists and maps without members are left out, objects are not', a
     t.notOk(key in map.metadata, key);
   }
   const container = {
-    ...{ name: 'main', image: 'i', env: [], command: [], resources: { limits: {} } },
+    name: 'main',
+    image: 'i',
+    env: [],
+    command: [],
+    resources: { limits: {} },
     securityContext: { capabilities: { add: [] } },
   };
   const volumes = [{ name: 'v', emptyDir: {} }];

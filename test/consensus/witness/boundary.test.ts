@@ -68,8 +68,14 @@ t.test('boundary: a replica takes only the entries that a replica made', async (
   const term = asTerm(before.term + 1);
   const append = (...entries: Entry[]) =>
     send(site, mesh, {
-      ...{ type: 'append', from: 'w', to: 'b', term, entries },
-      ...{ prevIndex: before.applied, prevTerm: before.term, commit: config.index },
+      type: 'append',
+      from: 'w',
+      to: 'b',
+      term,
+      entries,
+      prevIndex: before.applied,
+      prevTerm: before.term,
+      commit: config.index,
     });
   const { current: otherKey } = new WitnessKeyring(() => [Buffer.alloc(32, 2)]);
   const refused: Record<string, Entry[]> = {

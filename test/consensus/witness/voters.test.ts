@@ -35,7 +35,10 @@ function changed(confState: ConfState, steps: readonly ConfChangeStep[]): ConfSt
 function history(world: World): string[] {
   const { voters, learners, gone = '', lagging = '', metered = '', votersMax = 5 } = world;
   const members = [...voters, ...learners].map((node) => ({
-    ...{ node, zone: undefined, stale: false, metered: metered.includes(node) },
+    node,
+    zone: undefined,
+    stale: false,
+    metered: metered.includes(node),
     ...(gone.includes(node)
       ? { healthyMs: 0, silentMs: 90_000 }
       : { healthyMs: lagging.includes(node) ? 0 : 5_000, silentMs: 0 }),

@@ -76,7 +76,11 @@ export async function startConsole(t: Test, options: ConsoleOptions = {}): Promi
     return token;
   };
   return {
-    ...{ api, client, nodes, browser, tokenOf },
+    api,
+    client,
+    nodes,
+    browser,
+    tokenOf,
     async open(path, { as = ADMIN, ...context } = {}) {
       const tab = await browser.newPage(context);
       const stored = JSON.stringify({

@@ -55,7 +55,12 @@ export async function startProvider(t: Test): Promise<OpenIdFlags> {
     token_endpoint: `${issuer}/token`,
   };
   return {
-    ...{ issuerUrl: issuer, clientId: 'skein', authorityPem: authority.certificatePem },
-    ...{ usernameClaim: 'sub', usernamePrefix: 'sso:', groupsClaim: '', groupsPrefix: '' },
+    issuerUrl: issuer,
+    clientId: 'skein',
+    authorityPem: authority.certificatePem,
+    usernameClaim: 'sub',
+    usernamePrefix: 'sso:',
+    groupsClaim: '',
+    groupsPrefix: '',
   };
 }

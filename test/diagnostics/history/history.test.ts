@@ -26,7 +26,9 @@ const ALL_PODS: HistoryQuestion = {
 };
 const reading = (sources: Record<string, Counters>) => new Map(Object.entries(sources));
 const podUsing = (name: string, memory?: number, uid = name) => ({
-  ...{ uid, name, namespace: 'default' },
+  uid,
+  name,
+  namespace: 'default',
   reading: reading(memory === undefined ? {} : { main: { memory } }),
 });
 

@@ -17,7 +17,8 @@ const journalOn = (mesh: Mesh) =>
   new SharedJournal({ ...withInbox(mesh), clock, random: entropyRandom() });
 const textsOf = (journal: SharedJournal) => journal.read({}).map(({ text }) => text);
 const entry = (topic: JournalEntry['topic'], text: string, name = 'web') => ({
-  ...{ topic, text },
+  topic,
+  text,
   subject: { apiVersion: 'v1', kind: 'Pod', namespace: 'default', name },
 });
 

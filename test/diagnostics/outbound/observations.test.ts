@@ -27,7 +27,10 @@ t.test("proxy: an untrusted worker's word hides no problem of another node", asy
     severity: 'warning',
     reason: 'HealthWarning',
     part: 'access',
-    ...{ cause: 'the proxy proxy.test:3128 fails', remedies: [], affected: [], affectedCount: 0 },
+    cause: 'the proxy proxy.test:3128 fails',
+    remedies: [],
+    affected: [],
+    affectedCount: 0,
   };
   t.equal(withProxyProblem([check], faults)[1], check);
 });

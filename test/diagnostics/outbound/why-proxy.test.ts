@@ -33,7 +33,11 @@ async function start(t: Test, { hasProxy = true } = {}) {
   const answers = member.answers(scene.client, store);
   const signal = new AbortController().signal;
   return {
-    ...{ proxy, scene, member, answers, signal },
+    proxy,
+    scene,
+    member,
+    answers,
+    signal,
     failure: `the proxy ${proxy.name}, on the way to a.test:443, cannot be reached: it was reset`,
     async failReceiver(name: string, message: string) {
       const conditions = [{ type: 'Healthy', status: 'False', reason: 'Unreachable', message }];

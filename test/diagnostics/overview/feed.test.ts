@@ -32,7 +32,9 @@ function start(test: Test, costMs: number, objects = 100_000) {
   const observe = async () =>
     ({
       status: { node: 'a', quorum: world.quorum, term: world.term, health: [] },
-      ...{ members: [], timeline: [], leadership: { severity: 'ok', reason: 'NoQuorum' } },
+      members: [],
+      timeline: [],
+      leadership: { severity: 'ok', reason: 'NoQuorum' },
     }) as unknown as ClusterState;
   const surveys = new Surveys({
     clock,
@@ -51,7 +53,10 @@ function start(test: Test, costMs: number, objects = 100_000) {
   const lines = (access: ReadAccess, options = {}) =>
     feed.lines(access, AbortSignal.any([stop.signal]), options);
   return {
-    ...{ world, stop, clock, lines },
+    world,
+    stop,
+    clock,
+    lines,
     watch(access: ReadAccess): Overview[] {
       const seen: Overview[] = [];
       void (async () => {

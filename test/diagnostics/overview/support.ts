@@ -62,14 +62,12 @@ export class FakeMember {
     const consensus = { status: () => ({ commit: 0, progress: [] }) as unknown as ConsensusStatus };
     return createAnswers(
       {
-        ...{
-          client,
-          store,
-          consensus,
-          mesh: this.#mesh,
-          journal: this.journal,
-          clock: this.#clock,
-        },
+        client,
+        store,
+        consensus,
+        mesh: this.#mesh,
+        journal: this.journal,
+        clock: this.#clock,
         network: { clusterCidrs: [], serviceCidrs: [], networkPolicy: true },
         apiAddress: () => undefined,
         linkOf: () => ({ apiPort: 6443, isMetered: false }),
@@ -85,7 +83,11 @@ export class FakeMember {
     const quorum = this.lost.length < 2;
     const members = VOTERS.slice(0, this.isPair ? 2 : 3).map((node) => ({
       role: this.isPair && node === 'a' ? 'learner' : 'voter',
-      ...{ node, peer: node, ready: 'True', version: '0.3.0', addresses: [] },
+      node,
+      peer: node,
+      ready: 'True',
+      version: '0.3.0',
+      addresses: [],
       connected: !this.lost.includes(node),
     }));
     const leader = quorum ? { node: 'b', peer: 'b' } : undefined;

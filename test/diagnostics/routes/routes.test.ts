@@ -39,7 +39,9 @@ const schema = {
 await api.create('/apis/apiextensions.k8s.io/v1/customresourcedefinitions', {
   metadata: { name: 'why.example.com' },
   spec: {
-    ...{ group: 'example.com', scope: 'Namespaced', names: { kind: 'Reason', plural: 'why' } },
+    group: 'example.com',
+    scope: 'Namespaced',
+    names: { kind: 'Reason', plural: 'why' },
     versions: [{ name: 'v1', served: true, storage: true, schema }],
   },
 });
@@ -51,7 +53,9 @@ for (const namespace of ['shop', 'bank']) {
   const name = `${namespace}-pod`;
   await api.create(pods, { metadata: { name }, spec: { containers: [{ name: 'c', image: 'i' }] } });
   await api.create(reasonsOf(namespace), {
-    ...{ apiVersion: 'example.com/v1', kind: 'Reason', metadata: { name: `${namespace}-reason` } },
+    apiVersion: 'example.com/v1',
+    kind: 'Reason',
+    metadata: { name: `${namespace}-reason` },
     status: { conditions: [{ type: 'Failed', status: 'True', message: `${namespace} is shut` }] },
   });
   const subject = { apiVersion: 'v1', kind: 'Pod', namespace, name };

@@ -43,7 +43,9 @@ function start(b: Partial<TrafficNode> = {}) {
     return (body as Probe[]).map(() => outcome);
   };
   const observations = new Observations({
-    ...{ clock, mesh: { request }, podNetworkOf: () => state.podNetwork },
+    clock,
+    mesh: { request },
+    podNetworkOf: () => state.podNetwork,
     cluster: () => ({ nodes, apiAddress: undefined }),
   });
   const ask = async (pace: Pace, afterMs = 0, length = 1) => {

@@ -112,7 +112,9 @@ for (const [name, script, outcome] of FIREWALLS) {
 }
 
 const SITE = {
-  ...{ apiPort: 6443, meshPort: 7946, podCidrs: [PODS] },
+  apiPort: 6443,
+  meshPort: 7946,
+  podCidrs: [PODS],
   advertiseAddress: ['192.0.2.1'],
   peers: [
     { node: 'b', role: 'voter', addresses: ['/ip4/192.0.2.2/tcp/7946'] },

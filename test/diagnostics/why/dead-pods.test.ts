@@ -37,8 +37,15 @@ const ofLiving = { pod: 'db-0', podUid: living.metadata.uid ?? '' };
 
 const ago = (ms: number) => new Date(Date.now() - ms).toISOString();
 const run = (text: string, more: Partial<Quote> = {}): Quote => ({
-  ...{ node: 'a', pod: 'web-1', podUid: 'gone', container: 'app', restartCount: 0 },
-  ...{ endedAt: ago(1000), exitCode: 1, lines: [text], ...more },
+  node: 'a',
+  pod: 'web-1',
+  podUid: 'gone',
+  container: 'app',
+  restartCount: 0,
+  endedAt: ago(1000),
+  exitCode: 1,
+  lines: [text],
+  ...more,
 });
 
 /** What the nodes keep, the last to end first. */

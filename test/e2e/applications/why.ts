@@ -29,7 +29,9 @@ const script = (text: string) => ({ command: ['sh', '-c', text] });
 const IMPATIENT = { periodSeconds: 1, failureThreshold: 1 };
 
 const SCRIPTS = {
-  ...{ apiVersion: 'v1', kind: 'ConfigMap', metadata: { name: 'scripts' } },
+  apiVersion: 'v1',
+  kind: 'ConfigMap',
+  metadata: { name: 'scripts' },
   data: { start: '#!/bin/sh\nexec sleep 3600\n' },
 };
 

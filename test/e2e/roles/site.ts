@@ -33,7 +33,10 @@ const START_DEADLINE_MS = 180_000;
 /** Resolves when the application runs on all nodes. */
 export async function startSite(t: Test): Promise<TestCluster> {
   const cluster = await TestCluster.start(t, {
-    ...{ name: 'e2e-roles', nodes: 4, workers: 1, witness: true },
+    name: 'e2e-roles',
+    nodes: 4,
+    workers: 1,
+    witness: true,
     nats: [{ hosts: [HOSTS.behindNat] }],
     flags: ['--replicas-max=1'],
   });

@@ -31,8 +31,14 @@ export const makeToolsRoot = (): Promise<string> =>
 export function smallRpm(version: string, contents: Contents = {}): Promise<Buffer> {
   const { Target = RPM_ARCHITECTURE, ...given } = contents.fields ?? {};
   const fields = {
-    ...{ Name: 'skein', Version: version, Release: '1', Summary: 'small', License: 'MIT' },
-    ...{ AutoReqProv: 'no', Provides: '/bin/sh, skein-feature-levels = 2-4', ...given },
+    Name: 'skein',
+    Version: version,
+    Release: '1',
+    Summary: 'small',
+    License: 'MIT',
+    AutoReqProv: 'no',
+    Provides: '/bin/sh, skein-feature-levels = 2-4',
+    ...given,
   };
   const scripts = { post: `echo ${version} >/etc/configured`, ...contents.scripts };
   return withStage(async (top) => {

@@ -28,8 +28,10 @@ export async function testContainer(t: Test, version = CGROUP_VERSIONS[0]) {
   const fileOf = (...names: string[]) =>
     groups.flatMap((group) => names.map((name) => join(group, name))).find(existsSync);
   const limits = {
-    ...{ 'cpu.cfs_quota_us': '10000', 'memory.limit_in_bytes': '128M' },
-    ...{ 'cpu.max': '10000', 'memory.max': '128M' },
+    'cpu.cfs_quota_us': '10000',
+    'memory.limit_in_bytes': '128M',
+    'cpu.max': '10000',
+    'memory.max': '128M',
   };
   for (const group of groups) mkdirSync(group);
   const script = 'ip link set lo up && exec busybox httpd -f -p 80 -h /proc/sys/kernel/random';
@@ -67,16 +69,29 @@ export async function testContainer(t: Test, version = CGROUP_VERSIONS[0]) {
   const inside = (...command: string[]) =>
     runCommand('nsenter', [`--net=${netnsPath}`, ...command]);
   const target: LocalTarget = {
-    ...{ id: `default/${id}/main`, selectorKey: '.', container: 'main' },
+    id: `default/${id}/main`,
+    selectorKey: '.',
+    container: 'main',
     pod: { namespace: 'default', name: id, uid: id },
     running: {
-      ...{ sandboxId: `sandbox-${id}`, netnsPath, ips: [], link: undefined, hostNetwork: false },
+      sandboxId: `sandbox-${id}`,
+      netnsPath,
+      ips: [],
+      link: undefined,
+      hostNetwork: false,
       containers: [{ name: 'main', id, pid }],
     },
   };
   const isFrozen = () => !['THAWED', '0'].includes(readFileSync(freezer, 'utf8').trim());
   return {
-    ...{ id, pid, target, exited, pids, thaw, isFrozen, inside },
+    id,
+    pid,
+    target,
+    exited,
+    pids,
+    thaw,
+    isFrozen,
+    inside,
     /** All that a fault may change. */
     state: async () => ({
       isFrozen: isFrozen(),

@@ -335,7 +335,8 @@ async function fillOldCluster(): Promise<void> {
   await kubectl(`create -f ${import.meta.dirname}/old-cluster/k3s.yaml`);
   await helm(admin, `package ${folder}/chart -d ${folder}`);
   await create(old, CHART.replace('/blog', ''), {
-    ...{ apiVersion: 'helm.cattle.io/v1', kind: 'HelmChart' },
+    apiVersion: 'helm.cattle.io/v1',
+    kind: 'HelmChart',
     metadata: {
       name: 'blog',
       annotations: { 'helmcharts.cattle.io/managed-by': 'helm-controller' },

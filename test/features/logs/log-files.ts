@@ -48,8 +48,13 @@ export async function writeRun(
     await utimes(path, last, last);
   }
   return {
-    ...{ id, logPath, namespace: 'shop', podUid: `uid-${spec.pod}`, container: 'app' },
-    ...{ restartCount: 0, metadata: undefined },
+    id,
+    logPath,
+    namespace: 'shop',
+    podUid: `uid-${spec.pod}`,
+    container: 'app',
+    restartCount: 0,
+    metadata: undefined,
     createdAtMs: files[0]?.[0]?.[0] ?? Date.now(),
     ended: { atMs: files.at(-1)?.at(-1)?.[0] ?? Date.now(), exitCode: 1 },
     ...spec,

@@ -72,8 +72,12 @@ t.test('logs: living and removed containers of all nodes are merged by time', as
   const { lines, end, sources } = await cluster.search(SHOP);
   t.same(lines.slice(0, 3), ['old line 1', 'old2 line 2', 'old line 3']);
   t.strictSame(end, {
-    ...{ type: 'end', isComplete: true, selected: 3 },
-    ...{ unasked: [], gaps: [], isRestricted: false },
+    type: 'end',
+    isComplete: true,
+    selected: 3,
+    unasked: [],
+    gaps: [],
+    isRestricted: false,
   });
   t.match(sources.at(-1), { node: 'b', pod: 'old', ended: { exitCode: 1 } });
   t.same(await numbers({}), [1, 2, 3, 4, 5, 6, 70]);

@@ -107,14 +107,20 @@ export class LogCluster {
     const client = createLocalClient(parts, { user: 'admin', groups: ['system:masters'] });
     const deps = agentDeps(this.#t, { client, clock }, nodeName);
     const { agent, answer } = startNodeLogs({
-      ...{ core: { mesh, store }, paths: { pods: directory }, pods: { logs }, shared: { clock } },
+      core: { mesh, store },
+      paths: { pods: directory },
+      pods: { logs },
+      shared: { clock },
       config: { ...SETTINGS, ...settings, nodeName },
       agentDeps: deps,
     });
     await agent.start();
     this.searched ??= { mesh, store, client, clock, answer };
     const node: LogNode = {
-      ...{ mesh, agent, answer, directory },
+      mesh,
+      agent,
+      answer,
+      directory,
       async run(spec) {
         const run = await writeRun(`${root}/${spec.runtime ?? 'docker'}`, {
           metadata: podOf('Job/x'),

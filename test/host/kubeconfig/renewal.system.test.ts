@@ -114,7 +114,9 @@ t.test(
     const rotate = (links: readonly string[]) =>
       maybeRenewKubeconfigs(
         {
-          ...{ clock: new VirtualClock(Date.now()), log: silentLogger, issue: async () => text },
+          clock: new VirtualClock(Date.now()),
+          log: silentLogger,
+          issue: async () => text,
           authority: { bundle: next.certificatePem, links },
           signal: new AbortController().signal,
         },

@@ -37,7 +37,10 @@ function machine({ limitMs = LIMIT_MS, isStopping = false, canHandOver = true } 
   };
   const shutdown = new GracefulShutdown(
     {
-      ...{ clock, random: seededRandom(1), log: silentLogger, init },
+      clock,
+      random: seededRandom(1),
+      log: silentLogger,
+      init,
       pods: {
         async shutDown() {
           set({ pods: 'stopping', drains: state.drains + 1 });

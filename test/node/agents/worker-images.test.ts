@@ -18,8 +18,10 @@ const NAMES = ['app:1', 'private:1', 'static:1', 'private:1--linux-arm64', ...VA
 const digestOf = (name: string, part: number) =>
   `sha256:${`${NAMES.indexOf(name)}${part}`.repeat(32)}`;
 const STORED = NAMES.map((name) => ({
-  ...{ tags: [name], digests: [] },
-  ...{ configId: digestOf(name, 0), layers: [digestOf(name, 1)] },
+  tags: [name],
+  digests: [],
+  configId: digestOf(name, 0),
+  layers: [digestOf(name, 1)],
 }));
 const podOf = (image: string, annotations = {}): Pod => ({
   metadata: { name: 'p', annotations },

@@ -19,7 +19,9 @@ import '../../../src/node/autonomy/local-routing.ts';
 
 const DOWN = { status: { conditions: [{ type: 'Ready', status: 'False' }] } };
 const endpoint = (uid: string, nodeName: string, ip: string, ready = true): Endpoint => ({
-  ...{ addresses: [ip], nodeName, targetRef: { kind: 'Pod', uid } },
+  addresses: [ip],
+  nodeName,
+  targetRef: { kind: 'Pod', uid },
   conditions: { ready, serving: ready },
 });
 const pod = (ips: string[], isReady: boolean): PodObservation => ({
@@ -36,7 +38,10 @@ async function setUp(t: Test) {
     spec: { podCIDR: '10.244.1.0/24', podCIDRs: ['10.244.1.0/24'] },
   });
   const machine = {
-    ...{ hasLeader: true, answers: true, looks: 0, onLeader() {} },
+    hasLeader: true,
+    answers: true,
+    looks: 0,
+    onLeader() {},
     pods: new Map<string, PodObservation>(),
     proxy: undefined as ProxyReport | undefined,
     announced: [] as string[],

@@ -22,7 +22,9 @@ t.test('access: a webhook that is down lets nobody in, and stops no controller',
   const anonymous = { enabled: true, conditions: [{ path: '/api' }] };
   const configuration = podSecurity({ defaults: { enforce: 'baseline' } });
   const settings = {
-    ...{ nodeName: 'n1', apiPort: await freePort(), meshPort: await freePort() },
+    nodeName: 'n1',
+    apiPort: await freePort(),
+    meshPort: await freePort(),
     dataDir: `${dirname(chain)}/data`,
     authorizationConfig: chain,
     authenticationConfig: await write('login', {

@@ -19,9 +19,12 @@ const env = { PATH: process.env['PATH'], HOME: root, KUBECONFIG: '/dev/null' };
 const run = (program: string, args: string[]) =>
   runCommand(program, args, { env, deadlineMs: 120_000 });
 const settings = {
-  ...{ nodeName: 'n1.corp.test', dataDir: `${root}/data` },
-  ...{ apiPort: await freePort(), meshPort: await freePort() },
-  ...{ tlsCertFile: `${root}/chain.crt`, tlsPrivateKeyFile: `${root}/api.key` },
+  nodeName: 'n1.corp.test',
+  dataDir: `${root}/data`,
+  apiPort: await freePort(),
+  meshPort: await freePort(),
+  tlsCertFile: `${root}/chain.crt`,
+  tlsPrivateKeyFile: `${root}/api.key`,
   tlsSan: 'old.corp.test',
 };
 const { apiPort: port, dataDir } = settings;

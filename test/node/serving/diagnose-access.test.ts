@@ -54,7 +54,8 @@ t.test('doctor: valid access settings pass, and no server is called', async (t) 
   t.teardown(() => server.close());
   const { port } = server.address() as AddressInfo;
   const found = await check({
-    ...{ oidcIssuerUrl: `https://127.0.0.1:${port}`, oidcClientId: 'skein' },
+    oidcIssuerUrl: `https://127.0.0.1:${port}`,
+    oidcClientId: 'skein',
     authenticationTokenWebhookConfigFile: await kubeconfigOf(`http://127.0.0.1:${port}`),
     requestheaderClientCaFile: await write('ca.crt', (await createAuthority()).certificatePem),
     requestheaderUsernameHeaders: 'X-User',
@@ -73,7 +74,8 @@ t.test('doctor: groups without quotes, and a webhook without TLS, are warnings',
   });
   const path = await kubeconfigOf('http://me:hush@hook.invalid/review?key=hush');
   const auditPolicyFile = await write('policy', {
-    ...{ apiVersion: 'audit.k8s.io/v1', kind: 'Policy' },
+    apiVersion: 'audit.k8s.io/v1',
+    kind: 'Policy',
     rules: [{ level: 'None' }],
   });
   for (const flags of [

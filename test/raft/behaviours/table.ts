@@ -23,13 +23,19 @@ export type Behaviour = {
 
 const guard = (file: string, test: string, without: Edit): Guard => ({ file, test, without });
 const play = (name: string, without: Edit): Guard => ({
-  ...{ file: `raft/plays/${name}.play`, test: `play: ${name.replaceAll('-', ' ')}`, without },
+  file: `raft/plays/${name}.play`,
+  test: `play: ${name.replaceAll('-', ' ')}`,
+  without,
 });
 const core = (file: string, find: string, replace = ''): Edit => ({
-  ...{ file: `raft/${file}`, find, replace },
+  file: `raft/${file}`,
+  find,
+  replace,
 });
 const driver = (file: string, find: string, replace = ''): Edit => ({
-  ...{ file: `src/consensus/${file}`, find, replace },
+  file: `src/consensus/${file}`,
+  find,
+  replace,
 });
 
 const election = 'raft/paper-election.test.ts';
@@ -464,11 +470,9 @@ export const behaviours: readonly Behaviour[] = [
     name: 'a lost, wiped or older data directory is detected, and never votes again',
     guards: [
       guard('membership/joining/own-identity.test.ts', 'identity: * is refused with the remedy', {
-        ...{
-          file: 'src/membership/joining/own-identity.ts',
-          find: 'file.settled && !hasLog',
-          replace: 'false',
-        },
+        file: 'src/membership/joining/own-identity.ts',
+        find: 'file.settled && !hasLog',
+        replace: 'false',
       }),
       guard(
         'consensus/lost-data.test.ts',

@@ -84,9 +84,23 @@ export class Solo {
 /** Fills in the fields that a test does not set. */
 export function message(draft: Draft): Message {
   const defaults = {
-    ...{ from: 'b', to: 'a', term: 1, reject: false, transfer: false, entries: [] },
-    ...{ lastIndex: 0, lastTerm: 0, prevIndex: 0, prevTerm: 0, commit: 0, index: 0 },
-    ...{ hintIndex: 0, hintTerm: 0, readContext: 0, requestId: 0, target: 'a' },
+    from: 'b',
+    to: 'a',
+    term: 1,
+    reject: false,
+    transfer: false,
+    entries: [],
+    lastIndex: 0,
+    lastTerm: 0,
+    prevIndex: 0,
+    prevTerm: 0,
+    commit: 0,
+    index: 0,
+    hintIndex: 0,
+    hintTerm: 0,
+    readContext: 0,
+    requestId: 0,
+    target: 'a',
   };
   return { ...defaults, ...draft } as unknown as Message;
 }

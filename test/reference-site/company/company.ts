@@ -48,7 +48,9 @@ export async function moveIntoCompany(t: Test, site: Site, office: { readonly al
   const ca = await createAuthority({ commonName: 'company-ca' });
   const gateway = plan.subnets[0]?.gateway ?? '';
   const options = {
-    ...{ host: gateway, port: PROXY_PORT, password: PROXY_PASSWORD },
+    host: gateway,
+    port: PROXY_PORT,
+    password: PROXY_PASSWORD,
     enter: ['nsenter', `--net=/run/netns/${plan.switchNetns}`],
     inspects: { ca, serverCa: internet.authorityPem },
     hosts: Object.fromEntries([

@@ -107,7 +107,10 @@ export class Api {
     if (cluster === undefined) throw new Error(`${this.#kubeconfig} lacks ${host}`);
     const { hostname, port } = new URL(cluster.server);
     const options = {
-      ...{ hostname, port, path, localAddress: this.#localAddress },
+      hostname,
+      port,
+      path,
+      localAddress: this.#localAddress,
       method: body ? 'POST' : 'GET',
       headers: { 'content-type': 'application/json' },
       ...credentialsOf(kubeconfig),

@@ -99,8 +99,10 @@ t.test('observer: a replica that still starts is not silent, and hides no other'
 
 t.test('observer: an alert fires until its end, and NoQuorum until a heartbeat', async (t) => {
   const alert = (alertname: string, status: Alert['status'] = 'firing'): Alert => ({
-    ...{ status, fingerprint: alertname },
-    ...{ labels: { alertname }, annotations: { summary: 'node1' } },
+    status,
+    fingerprint: alertname,
+    labels: { alertname },
+    annotations: { summary: 'node1' },
   });
   t.strictSame(firing([alert('HostDown'), alert('Watchdog')]), ['HostDown: node1']);
   t.strictSame(firing([alert('HostDown'), alert('HostDown', 'resolved')]), []);

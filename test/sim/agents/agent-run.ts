@@ -54,7 +54,10 @@ export async function runCluster(seed: number, options: ClusterRunOptions = {}):
   await performIn(world, () => run.perform());
   const failure = world.failure === undefined ? undefined : asFailure(world.failure, world.nowMs);
   return {
-    ...{ seed, failure, steps: run.turns.steps, blows: run.nemesis.blows },
+    seed,
+    failure,
+    steps: run.turns.steps,
+    blows: run.nemesis.blows,
     simulatedMs: world.nowMs,
     committed: run.laws.history.lastIndex,
     elections: run.laws.elections.elections,
@@ -107,13 +110,20 @@ class ClusterRun {
     this.#network = new SimNetwork(world, random.fork(), swarm.network);
     this.#connections = new Connections(world, random.fork(), this.#network, swarm.network);
     this.nemesis = new Nemesis({
-      ...{ world, hosts, options: swarm, network: this.#network, random: random.fork() },
+      world,
+      hosts,
+      options: swarm,
+      network: this.#network,
+      random: random.fork(),
       spared: new Set(options.spare),
       maySpare: () => false,
       lost: () => {},
     });
     this.#users = new Users({
-      ...{ world, random: random.fork(), options: swarm.users, view: this.laws.view },
+      world,
+      random: random.fork(),
+      options: swarm.users,
+      view: this.laws.view,
       members: () => [...this.#nodes.values()],
       machines: ids,
     });
@@ -285,8 +295,12 @@ class ClusterRun {
     const random = this.#random.fork();
     const machine = this.#machines.get(id);
     const host = new Host(id, {
-      ...{ world: this.#world, network: this.#network, connections: this.#connections },
-      ...{ checkers: this.laws, options: this.#options, random: this.#random.fork() },
+      world: this.#world,
+      network: this.#network,
+      connections: this.#connections,
+      checkers: this.laws,
+      options: this.#options,
+      random: this.#random.fork(),
       started: (_, process) => this.#startNode(id, process, random),
       powerFailed: () => machine?.powerFails(),
     });

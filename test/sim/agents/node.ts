@@ -86,7 +86,11 @@ export class SimNode {
     await this.#startPods(actors);
     const liveness = this.#startLiveness(actors);
     const host = doors.createSingletonHost({
-      ...{ system: actors, clock, random, logger, fence: doors.CLUSTER_FENCE },
+      system: actors,
+      clock,
+      random,
+      logger,
+      fence: doors.CLUSTER_FENCE,
       onLeadership: (listener) => this.#consensus.onLeadership(listener),
       claimFence: (fence, term) => this.#store.claimFence(fence, term),
     });
@@ -111,7 +115,11 @@ export class SimNode {
     const votersFreeSpace = { beat: () => Uint8Array.of(1), recordBeat() {}, tellPeers() {} };
     const liveness = new doors.Liveness(
       {
-        ...{ store: this.#store, consensus: this.#consensus, clock, actors, votersFreeSpace },
+        store: this.#store,
+        consensus: this.#consensus,
+        clock,
+        actors,
+        votersFreeSpace,
         readiness: () => undefined,
         inbox: doors.createInbox(mesh, actors),
         mesh: Object.assign(mesh, withGossip(mesh)),
@@ -154,7 +162,9 @@ export class SimNode {
     const root = `/sim/${node}/agent`;
     const agent = doors.createPodsAgent(
       {
-        ...{ ...this.#shared, client: this.client, actors },
+        ...this.#shared,
+        client: this.client,
+        actors,
         runtime: await this.#startRuntime(client, root),
         network: this.#port(machine.addresses.port(subnet, refuse)),
         vault: { encrypt: (_, value) => value, decrypt: (_, encrypted) => encrypted },

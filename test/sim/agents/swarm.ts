@@ -55,7 +55,9 @@ export function drawCluster(random: Random, seconds: number): ClusterOptions {
   });
   return {
     ...drawn,
-    ...{ founders, foundedAlone: false, membersMax: founders },
+    founders,
+    foundedAlone: false,
+    membersMax: founders,
     raft: {},
     drift: Math.min(drawn.drift, 0.01),
     network: {
@@ -78,7 +80,9 @@ export function drawCluster(random: Random, seconds: number): ClusterOptions {
     // Membership changes are not tested here.
     autopilot: { votersMax: 5, promotionStableMs: 1_000, voterGoneMs: 3_600_000 },
     clients: { ...drawn.clients, singletonMs: never, floodEveryMs: never, watchers: 0 },
-    ...{ changeEveryMs: never, transferEveryMs: never, hintEveryMs: never },
+    changeEveryMs: never,
+    transferEveryMs: never,
+    hintEveryMs: never,
     keyChangeEveryMs: never,
     users: {
       everyMs: random.pick([200, 500, 1_500]),

@@ -151,7 +151,9 @@ class Run {
         ]),
       ];
       await this.#create('NodeChaos', `chaos-${site.second}`, {
-        ...{ action, target: { nodes }, allowQuorumLoss: random.chance(0.3) },
+        action,
+        target: { nodes },
+        allowQuorumLoss: random.chance(0.3),
         ...(action !== 'reboot' && { duration: `${random.int(3, 12)}s` }),
       });
     }

@@ -146,7 +146,11 @@ export class KeyOperator {
       new Promise<void>((resolve) => clock.after(exponential(random, JOIN_STEP_MS), resolve));
     const grant = await product.acceptJoin(
       {
-        ...{ cluster: CLUSTER, keyring, store, log: silentLogger, replicasMax: Infinity },
+        cluster: CLUSTER,
+        keyring,
+        store,
+        log: silentLogger,
+        replicasMax: Infinity,
         consensus: { addMember, levels: () => consensus.levels() },
         hasPods: async () => false,
         isAlive: async () => false,

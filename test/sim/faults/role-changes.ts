@@ -69,7 +69,9 @@ export class RoleChanges {
     const peer = `${EDGE[trust]}${++this.#machines}`;
     const grant = await world.product.acceptJoin(
       {
-        ...{ ...this.#granting(member), log, replicasMax: checkers.roles.replicasMax },
+        ...this.#granting(member),
+        log,
+        replicasMax: checkers.roles.replicasMax,
         isAlive: async () => false,
         hasPods: async () => false,
         remove: (name) => this.remove(member, name),
@@ -106,7 +108,10 @@ export class RoleChanges {
     const { world, checkers } = this.#components;
     const { peer } = await world.product.removeNode(
       {
-        ...{ store, log, clusterId: CLUSTER.clusterId, client: NO_OBJECTS as never },
+        store,
+        log,
+        clusterId: CLUSTER.clusterId,
+        client: NO_OBJECTS as never,
         consensus: { removeMember: async () => {} },
         mesh: { self: '', request: async () => undefined },
       },

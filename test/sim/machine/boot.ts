@@ -81,7 +81,10 @@ export async function bootReplica(boot: BootComponents, replica: Replica): Promi
   };
   const consensus = await product.startRelayedConsensus(
     {
-      ...{ clock, nodeId: mesh.self, stateMachine: replica.machine, onError: fail },
+      clock,
+      nodeId: mesh.self,
+      stateMachine: replica.machine,
+      onError: fail,
       calls: new product.ThreadCalls(near, fail),
     },
     start,
@@ -128,7 +131,11 @@ function componentsOf({ mesh, clock, random, logger, createCore, openStorage }: 
 function optionsOf({ options, levels, fail }: BootComponents): ConsensusOptions {
   const { tickMs, electionTicks, heartbeatTicks, snapshotEntries, trailingEntries } = options;
   return {
-    ...{ tickMs, electionTicks, heartbeatTicks, diskStallMs: 1_000, applyStallMs: 1_000 },
+    tickMs,
+    electionTicks,
+    heartbeatTicks,
+    diskStallMs: 1_000,
+    applyStallMs: 1_000,
     levels: { ...levels, raiseAfterMs: options.releases.raiseAfterMs },
     snapshots: { snapshotEntries, trailingEntries },
     snapshotTransfer: { stallMs: 2_000 },

@@ -182,7 +182,10 @@ export class SimDisk {
 
   #storage(clock: Clock): Storage {
     const options = {
-      ...{ directory: this.#directory, nodeId: this.#owner, clusterId: CLUSTER, clock },
+      directory: this.#directory,
+      nodeId: this.#owner,
+      clusterId: CLUSTER,
+      clock,
       segmentBytes: this.#options.segmentBytes,
     };
     return this.#world.product.createFileStorage(options);

@@ -109,7 +109,13 @@ export class Host {
     this.#maybeChangeRelease();
     world.trace(this.id, 'start', `incarnation=${this.#incarnation} release=${this.#release}`);
     const process = new Process(this.id, this.#incarnation++, {
-      ...{ world, random, network, connections, checkers, options: swarm, disk: this.disk },
+      world,
+      random,
+      network,
+      connections,
+      checkers,
+      options: swarm,
+      disk: this.disk,
       keyFile: this.keyFile,
       isWitness: this.isWitness,
       clock: {

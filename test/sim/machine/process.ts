@@ -306,7 +306,13 @@ export class Process implements StreamOwner, TurnTaker, Observed {
     const { world, disk, options, checkers, ends, levels } = this.#components;
     const { product } = world;
     const boot: BootComponents = {
-      ...{ world, options, levels, checkers, clock, random, mesh: this.mesh },
+      world,
+      options,
+      levels,
+      checkers,
+      clock,
+      random,
+      mesh: this.mesh,
       logger: world.tracing ? traceLogger(world, this.id) : silentLogger,
       turn: (action) =>
         this.#betweenThreads ? this.#betweenThreads.push(action) : this.turn(action),

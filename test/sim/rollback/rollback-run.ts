@@ -88,7 +88,9 @@ class RollbackRun {
     this.#hosts = [...voters, ...(joins ? [joins] : [])].map(
       (id) =>
         new Host(id, {
-          ...{ ...shared, random: random.fork(), isWitness: id.startsWith('x') },
+          ...shared,
+          random: random.fork(),
+          isWitness: id.startsWith('x'),
           started: () => {},
           refused: ({ state }) => {
             for (const { key } of state.view('/').values()) this.#kept.add(key);

@@ -152,9 +152,14 @@ export class Agent {
   #allocate(sizeBytes: number): void {
     const { world, store } = this.#cluster;
     this.#machine.image ??= new Image({
-      ...{ id: world.newId('disk'), volumeUid: VOLUME_UID, sizeBytes },
-      ...{ createdAt: world.now, modifiedAt: world.now },
-      ...{ cluster: store.cluster, epoch: 0, wasInSync: false },
+      id: world.newId('disk'),
+      volumeUid: VOLUME_UID,
+      sizeBytes,
+      createdAt: world.now,
+      modifiedAt: world.now,
+      cluster: store.cluster,
+      epoch: 0,
+      wasInSync: false,
     });
     this.#machine.image.extend(sizeBytes);
   }

@@ -26,7 +26,12 @@ export type WitnessOptions = {
 const WITNESS_SEED_STEP = 5;
 
 export const NO_WITNESSES: WitnessOptions = {
-  ...{ enabled: false, replicas: 0, count: 0, distance: 0, settled: true, keepsShape: true },
+  enabled: false,
+  replicas: 0,
+  count: 0,
+  distance: 0,
+  settled: true,
+  keepsShape: true,
   leaveBehind: { everyMs: Number.POSITIVE_INFINITY, leastMs: 0, meanMs: 0 },
 };
 
@@ -64,7 +69,8 @@ export function withWitnesses(drawn: SwarmOptions): SwarmOptions {
   return {
     ...drawn,
     ...(drawn.witnesses.distance > 0 && forDistance(drawn)),
-    ...{ founders: replicas, foundedAlone: false },
+    founders: replicas,
+    foundedAlone: false,
     membersMax: size + drawn.membersMax - drawn.founders,
     changeEveryMs: keepsShape ? Number.POSITIVE_INFINITY : drawn.changeEveryMs,
     autopilot: { ...drawn.autopilot, votersMax: size < 5 ? 3 : 5 },

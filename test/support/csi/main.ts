@@ -22,7 +22,12 @@ let beforeExit = async (): Promise<void> => {};
 process.once('SIGTERM', () => void beforeExit().then(() => process.exit(0)));
 
 const SIDECARS: Record<string, (sidecar: Sidecar) => unknown> = {
-  ...{ provisioner, capacity, attacher, resizer, snapshotter, snapshotController },
+  provisioner,
+  capacity,
+  attacher,
+  resizer,
+  snapshotter,
+  snapshotController,
   async registrar({ driver: name }) {
     const info = {
       type: 'CSIPlugin',

@@ -143,7 +143,10 @@ async function provision({ driver, csi }: Sidecar, claim: Claim): Promise<void> 
       finalizers: [PROVISIONER_FINALIZER],
     },
     spec: {
-      ...{ accessModes, volumeMode, storageClassName, capacity: resources?.requests },
+      accessModes,
+      volumeMode,
+      storageClassName,
+      capacity: resources?.requests,
       claimRef: {
         apiVersion: 'v1',
         kind: 'PersistentVolumeClaim',

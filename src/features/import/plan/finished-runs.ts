@@ -49,6 +49,9 @@ function ofJob(job: Job): object {
     conditions: [...announced, ...conditions],
     startTime: job.status?.startTime ?? completionTime,
     ...(isComplete && { completionTime }),
-    ...{ succeeded, failed, completedIndexes, failedIndexes },
+    succeeded,
+    failed,
+    completedIndexes,
+    failedIndexes,
   };
 }

@@ -27,7 +27,10 @@ async function start(t: Test, accessMode = 'ReadWriteOnce') {
   const settle = (write: Promise<unknown>) => write.then(() => cluster.pass(100));
   const first = () => ({ name: cluster.list('VolumeAttachment')[0]?.metadata.name ?? '' });
   return {
-    ...{ cluster, client, settle, first },
+    cluster,
+    client,
+    settle,
+    first,
     run: (name: string, nodeName: string, claimName = 'data') =>
       settle(
         client.create(

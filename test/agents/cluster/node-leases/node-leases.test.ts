@@ -41,7 +41,12 @@ async function start(t: Test, level: number) {
   const lease = (name: string) => client.informer('Lease').get({ namespace, name });
   const ageMs = (name: string) => clock.nowMs() - Date.parse(lease(name)?.spec?.renewTime ?? '');
   return {
-    ...{ cluster, facts, leader, readers, lease, ageMs },
+    cluster,
+    facts,
+    leader,
+    readers,
+    lease,
+    ageMs,
     async setReady(status: string) {
       const lastTransitionTime = isoSeconds(clock.nowMs());
       const body = { status: { conditions: [{ type: 'Ready', status, lastTransitionTime }] } };

@@ -51,7 +51,11 @@ async function start(t: Test, spaces: Readonly<Record<string, VolumeSpace>> = {}
   for (const [name, space] of Object.entries(spaces)) await report(name, space);
   const claimOf = (name: string) => client.informer('PersistentVolumeClaim').get(key(name));
   return {
-    ...{ cluster, client, settle, report, claimOf },
+    cluster,
+    client,
+    settle,
+    report,
+    claimOf,
     addClaim: (name: string, options: Parameters<typeof claim>[1] = {}) =>
       settle(
         client.create(

@@ -10,7 +10,9 @@ import {
 import type { KubeObject } from '../../../../src/resources/types.ts';
 
 const objectOf = (fields: object): KubeObject => ({
-  ...{ apiVersion: 'v1', kind: 'Secret', metadata: { name: 'a' } },
+  apiVersion: 'v1',
+  kind: 'Secret',
+  metadata: { name: 'a' },
   ...fields,
 });
 const marked = (labels: object) => ({ metadata: { name: 'a', labels } });

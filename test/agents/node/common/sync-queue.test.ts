@@ -86,7 +86,11 @@ t.test("sync queue: a run does not wait for the leader's busy controllers", asyn
   const stop = new AbortController();
   t.teardown(() => stop.abort());
   const controller = runReconciler({
-    ...{ ...deps, name: 'busy', logger: deps.log, signal: stop.signal, watches: [] },
+    ...deps,
+    name: 'busy',
+    logger: deps.log,
+    signal: stop.signal,
+    watches: [],
     async reconcile() {
       seen.push(runs.length);
       clock.advance(10);

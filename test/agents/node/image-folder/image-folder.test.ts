@@ -52,7 +52,13 @@ async function setUp(t: Test) {
   t.teardown(() => agent?.stop().then(() => cluster.stop()));
   const until = (what: string, holds: () => unknown) => untilOnDisk(cluster, what, holds);
   return {
-    ...{ cluster, store, docker, images, until, top, ...options },
+    cluster,
+    store,
+    docker,
+    images,
+    until,
+    top,
+    ...options,
     put: async (file: string, content: Promise<Buffer> | Buffer | string) =>
       writeFile(`${top}/images/${file}`, await content),
     untilLoaded: (name: string) =>

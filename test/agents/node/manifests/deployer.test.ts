@@ -59,12 +59,21 @@ async function setUp(t: Test) {
     }
   };
   return {
-    ...{ cluster, client, store, ports, pass, stop },
+    cluster,
+    client,
+    store,
+    ports,
+    pass,
+    stop,
     /** Replaces the folder of a node, and starts its deployer if necessary. */
     async put(texts: Record<string, string>, on = 'n1', facts: Partial<FolderFile> = {}) {
       const modified = new Date(clock.nowMs()).toISOString();
       const files = Object.entries(texts).map(([path, text]) => ({
-        ...{ path, modified, checksum: text, content: Buffer.from(text), skipped: false },
+        path,
+        modified,
+        checksum: text,
+        content: Buffer.from(text),
+        skipped: false,
         ...facts,
       }));
       if (deployers.has(on)) deployers.get(on)?.current?.setFiles(files);

@@ -72,7 +72,11 @@ async function setUp(t: Test, manifests: object, outside: object = {}) {
       .map(({ metadata, data }) => `${metadata.name}=${data?.['key']}`)
       .join(' ');
   return {
-    ...{ root, cluster, status, reach, maps },
+    root,
+    cluster,
+    status,
+    reach,
+    maps,
     write: (path: string, text: string) => writeFile(`${root}/${path}`, text),
     says: (path: string, message: RegExp) => reach(() => message.test(status(path)?.message ?? '')),
   };
@@ -160,7 +164,9 @@ t.test('kustomize: a folder of 0.3.0 is applied file by file until its first bui
   for (const file of [oldBase, oldSite]) {
     const copies = [{ node: 'n0', checksum: '', modified: '', skipped: false }];
     await cluster.client.create(MANIFEST_KIND, {
-      ...{ apiVersion: 'skein.io/v1', kind: 'Manifest', metadata: { name: manifestName(file) } },
+      apiVersion: 'skein.io/v1',
+      kind: 'Manifest',
+      metadata: { name: manifestName(file) },
       status: { ...status('p.yaml'), file, state: 'Failed', copies },
     } as never);
   }

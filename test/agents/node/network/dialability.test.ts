@@ -15,7 +15,8 @@ import { agentDeps } from '../common/agent-deps.ts';
 const nodeOf = (name: string, from?: string, role = 'replica'): Node => ({
   spec: {},
   metadata: {
-    ...{ name, labels: { [ROLE_LABEL]: role } },
+    name,
+    labels: { [ROLE_LABEL]: role },
     annotations: from === undefined ? {} : { [UNDIALABLE_ANNOTATION]: from },
   },
 });
@@ -24,12 +25,17 @@ const OTHERS = [
   nodeOf('kiosk', 'cloud', 'worker'),
 ];
 const PLAIN = {
-  ...{ isRelayed: false, behindNat: false, peerBehindNat: false },
+  isRelayed: false,
+  behindNat: false,
+  peerBehindNat: false,
   dialledBy: 'self',
 } as const;
 const open = (node: string): MeshLink => ({ ...PLAIN, node, seenAs: '10.0.0.1' });
 const translated = (node: string | undefined, canDialUs?: boolean): MeshLink => ({
-  ...{ ...PLAIN, node, behindNat: true, seenAs: '203.0.113.1' },
+  ...PLAIN,
+  node,
+  behindNat: true,
+  seenAs: '203.0.113.1',
   ...(canDialUs !== undefined && { canDialUs }),
 });
 const relayed = (node: string): MeshLink => ({ ...PLAIN, node, isRelayed: true });

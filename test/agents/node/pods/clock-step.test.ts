@@ -47,7 +47,11 @@ const table: readonly [claim: string, record: PodRecord, step: string][] = [
   [
     'SIGKILL after the grace period',
     withPhase(started(), 'main', {
-      ...{ kind: 'stopping', id: 'c1', startedAtMs: NOW, ready: false, killed: false },
+      kind: 'stopping',
+      id: 'c1',
+      startedAtMs: NOW,
+      ready: false,
+      killed: false,
       deadlineMs: NOW + 8_000,
     }),
     'kill-container',

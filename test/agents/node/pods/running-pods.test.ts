@@ -13,8 +13,11 @@ t.test('running pods: the id of a process that has ended is not handed out', asy
   t.teardown(() => void child.kill());
   const pod = { namespace: 'shop', name: 'web', uid: 'u' };
   const labels = {
-    ...{ [LABEL.node]: 'a', [LABEL.type]: TYPE_SANDBOX, [LABEL.podUid]: pod.uid },
-    ...{ [LABEL.podNamespace]: pod.namespace, [LABEL.podName]: pod.name },
+    [LABEL.node]: 'a',
+    [LABEL.type]: TYPE_SANDBOX,
+    [LABEL.podUid]: pod.uid,
+    [LABEL.podNamespace]: pod.namespace,
+    [LABEL.podName]: pod.name,
   };
   const sandbox = { id: 's', state: 'running', pid: child.pid, labels };
   let isDockerUp = true;

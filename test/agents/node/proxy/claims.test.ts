@@ -6,7 +6,8 @@ const at = (second: number) => `2026-01-01T00:00:0${second}Z`;
 
 const claimant = (kind: Claimant['kind'], namespace: string, since?: number): Claimant => ({
   id: `${kind} of ${namespace}`,
-  ...{ kind, namespace },
+  kind,
+  namespace,
   since: since === undefined ? undefined : at(since),
 });
 

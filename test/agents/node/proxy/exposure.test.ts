@@ -22,7 +22,9 @@ const CLUSTER: ClusterAddresses = {
 };
 const MODEL: ServicePortModel = portModel({ id: 'a/web/tcp/80', backends: [] });
 const hostPort = (port: number, more: Partial<HostPortRule> = {}): HostPortRule => ({
-  ...{ protocol: 'TCP', hostPort: port, containerPort: 80 },
+  protocol: 'TCP',
+  hostPort: port,
+  containerPort: 80,
   ...more,
 });
 

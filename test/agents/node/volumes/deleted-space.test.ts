@@ -13,7 +13,10 @@ function start(t: Test, logReserveBytes = 0) {
     ['2003', '2001', '2002', '2000']
       .filter((name) => !givenUp.includes(name))
       .map((name) => ({
-        ...{ name, claim: '', deletedAt: name, bytes: 10 * MIB },
+        name,
+        claim: '',
+        deletedAt: name,
+        bytes: 10 * MIB,
         path: name === '2000' ? '/proc/self' : `${root}/data`,
         giveUp: async () => true,
       }));

@@ -113,8 +113,10 @@ export const OF_ISSUERS: Samples = {
       },
     },
     ['refs/heads/main', 'refs/pull/1'].map((ref) => ({
-      ...{ ref, nbf: 1 },
-      ...{ repository_owner: 'corp', repository: 'corp/shop' },
+      ref,
+      nbf: 1,
+      repository_owner: 'corp',
+      repository: 'corp/shop',
     })),
     { spell: (yaml) => `---\n${yaml}---\nkind: Other\n` },
   ),

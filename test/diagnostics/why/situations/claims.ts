@@ -40,7 +40,9 @@ export async function addLocalVolume(scene: Scene, provisioner: string = LOCAL_P
       annotations: { 'pv.kubernetes.io/provisioned-by': provisioner },
     },
     spec: {
-      ...{ accessModes, capacity: { storage: '2Gi' }, local: { path: '/data' } },
+      accessModes,
+      capacity: { storage: '2Gi' },
+      local: { path: '/data' },
       nodeAffinity: { required: { nodeSelectorTerms: [{ matchExpressions }] } },
     },
   });

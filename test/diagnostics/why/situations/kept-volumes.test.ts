@@ -64,7 +64,16 @@ async function start(t: Test, reclaimPolicy = 'Delete') {
   await create(scene, 'StorageClass', 'local', { provisioner: 'skein.io/local', reclaimPolicy });
   const first = await addClaim();
   return {
-    ...{ scene, root, first, patch, claim, volume, listed, until, addClaim, deleteClaim },
+    scene,
+    root,
+    first,
+    patch,
+    claim,
+    volume,
+    listed,
+    until,
+    addClaim,
+    deleteClaim,
     reasons: () => scene.problems().map(({ reason }) => reason),
     commands: () => scene.problems()[0]?.remedies.map(({ command }) => command) ?? [],
     expendable: () => agent.current?.kept(),

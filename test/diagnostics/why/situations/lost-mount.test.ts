@@ -22,7 +22,11 @@ for (const [when, lostAfterMs, isBlamed, isDown] of [
     scene.nodes.stop();
     const pod = await client.get('Pod', key('db'));
     const restarted = {
-      ...{ name: 'main', image: 'db', imageID: '', ready: true, restartCount: 1 },
+      name: 'main',
+      image: 'db',
+      imageID: '',
+      ready: true,
+      restartCount: 1,
       state: isDown
         ? { waiting: { reason: 'CrashLoopBackOff' } }
         : { running: { startedAt: at(60_000) } },

@@ -105,7 +105,9 @@ const refuse = (kind: 'Ingress' | 'Secret' | 'Service', name: string) => async (
     () => scene.explain(ingress.subject)?.cause.match(/is served|not verified/) != null,
   );
   await create(scene, 'Event', 'refusal', {
-    ...{ type: 'Warning', reason: 'NotServed', message: 'On node a: refused' },
+    type: 'Warning',
+    reason: 'NotServed',
+    message: 'On node a: refused',
     involvedObject: inDefault(kind, name),
     lastTimestamp: `${new Date(scene.cluster.clock.nowMs()).toISOString().slice(0, 19)}Z`,
   });
@@ -130,7 +132,8 @@ const editRoute = (spec: object) => (scene: Scene) =>
 
 const addOlderRoute = (kind: 'HTTPRoute', spec: object) => (scene: Scene) =>
   create(scene, GATEWAY_KINDS[kind], 'old', {
-    ...{ apiVersion, kind },
+    apiVersion,
+    kind,
     spec: { parentRefs: [{ name: 'edge' }], rules: [{ backendRefs: TO_WEB }], ...spec },
   });
 const under = (value: string) => ({

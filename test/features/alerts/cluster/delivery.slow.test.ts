@@ -62,14 +62,22 @@ async function startSite(t: Test, nowMs = Date.now) {
       return !!(await holds());
     }, String(holds));
   return {
-    ...{ cluster, client, member, answers, elect, status, reach },
+    cluster,
+    client,
+    member,
+    answers,
+    elect,
+    status,
+    reach,
     reports: (text: RegExp, name?: string) =>
       reach(() => text.test(JSON.stringify(status(name)?.conditions))),
     cordon: (unschedulable: boolean) =>
       client.patch('Node', { name: 'a' }, { type: 'merge', body: { spec: { unschedulable } } }),
     receiver: (spec: object, name = 'office') =>
       client.create(KIND, {
-        ...{ apiVersion: 'skein.io/v1', kind: 'AlertReceiver', metadata: { name } },
+        apiVersion: 'skein.io/v1',
+        kind: 'AlertReceiver',
+        metadata: { name },
         spec: { site: 'shop', holdSeconds: 2, heartbeatSeconds: 1, ...spec },
       } as never),
     /** Waits for three more heartbeats, each of which ends a round. */

@@ -20,8 +20,13 @@ const SPEC: AlertReceiverSpec = {
 };
 const problem = (severity: Problem['severity'], name = 'a', kind = 'Node'): Problem => ({
   subject: { apiVersion: 'v1', kind, name },
-  ...{ severity, part: 'disk', reason: 'Full', cause: 'full' },
-  ...{ remedies: [], affected: [], affectedCount: 0 },
+  severity,
+  part: 'disk',
+  reason: 'Full',
+  cause: 'full',
+  remedies: [],
+  affected: [],
+  affectedCount: 0,
 });
 const at = (second: number) => ({ wallMs: second * 1000, monotonicMs: second * 1000 });
 

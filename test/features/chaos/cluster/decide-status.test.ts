@@ -108,7 +108,11 @@ t.test('chaos: an experiment claims only what its nodes report', async (t) => {
       targets,
       conditions = [],
     } = decideStatus({
-      ...{ live: [], plan: {}, lostNodes: new Set(), nowMs: 0, ...inputs },
+      live: [],
+      plan: {},
+      lostNodes: new Set(),
+      nowMs: 0,
+      ...inputs,
       record: { experiment: { kind: 'NetworkChaos' }, targets: [TARGET], ...record },
     } as unknown as StatusInputs);
     const holding = conditions.flatMap(({ type, status }) =>

@@ -62,12 +62,11 @@ function injected(ids: readonly string[], more: Partial<ChaosStatus>): ChaosStat
   } as const;
   return {
     experiment: { desiredPhase: 'Run', containerRecords: ids.map((id) => ({ id, ...record })) },
-    ...{ phase: 'Injected', targets: { selected: ids.length, injected: ids.length, failed: 0 } },
+    phase: 'Injected',
+    targets: { selected: ids.length, injected: ids.length, failed: 0 },
     message: `The fault holds for ${ids.length} of ${ids.length} targets.`,
-    ...{
-      startTime: new Date().toISOString(),
-      endTime: new Date(Date.now() + 590_000).toISOString(),
-    },
+    startTime: new Date().toISOString(),
+    endTime: new Date(Date.now() + 590_000).toISOString(),
     ...more,
   };
 }

@@ -3,7 +3,8 @@ import type { StressChaosSpec } from '../../../../src/features/chaos/kinds/schem
 import { planStress, stressChaosRules } from '../../../../src/features/chaos/kinds/stress-chaos.ts';
 
 const spec = (fields: Partial<StressChaosSpec>): StressChaosSpec => ({
-  ...{ selector: {}, mode: 'all' },
+  selector: {},
+  mode: 'all',
   ...fields,
 });
 const cpu = (...options: string[]) => ({ stressors: { cpu: { workers: 1, options } } });

@@ -44,7 +44,12 @@ async function node(t: Test, wrap = (injector: Injector) => injector) {
   const status = () => injectionOf(client, 'x')?.status ?? {};
   const leases = () => openLeases(runDirectory);
   return {
-    ...{ client, host, start, stop, status, leases },
+    client,
+    host,
+    start,
+    stop,
+    status,
+    leases,
     lease: () => leases()[0] as Lease,
     isLoaded: () => loads > 0,
     faults: () => readdirSync(host),
@@ -71,7 +76,10 @@ t.test(
     await ended();
     t.same(faults(), []);
     t.same(status(), {
-      ...{ started: true, observedGeneration: 2, counters: { changes: 3 }, ended: 'Requested' },
+      started: true,
+      observedGeneration: 2,
+      counters: { changes: 3 },
+      ended: 'Requested',
       bootId: await readBootId(),
       targets: targets('b', 'c').map((target) => ({ ...target, phase: 'Recovered' })),
     });

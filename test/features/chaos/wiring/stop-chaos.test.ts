@@ -37,7 +37,9 @@ async function setUp(t: Test) {
   });
   const stop = (answers: Record<string, unknown[]>, client: Client = cluster.client) =>
     stopChaos({
-      ...{ client, log, clock: cluster.clock },
+      client,
+      log,
+      clock: cluster.clock,
       nodes: () => Object.keys(answers).map((node) => ({ node, peer: node })),
       endFaultsOf: (peer) => askPeer(meshOf(answers), END_FAULTS, { peer }),
     });

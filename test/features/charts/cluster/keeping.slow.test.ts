@@ -94,7 +94,10 @@ async function deploy(
   const edit = (kind: KindName, name: string, body: object) =>
     client.named('kubectl-edit').patch(kind, at(name), { type: 'merge', body });
   return {
-    ...{ ...site, said, get, edit },
+    ...site,
+    said,
+    get,
+    edit,
     says: (text: RegExp, stepMs = 500) =>
       t.resolves(
         site.until(() => text.test(said()), stepMs),

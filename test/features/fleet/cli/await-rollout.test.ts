@@ -14,7 +14,10 @@ const COMPLETE = {
   metadata: { generation: 1 },
   spec: { content: { packages } },
   status: {
-    ...{ observedGeneration: 1, phase: 'Complete', progress: '1/1', sites: { ready: 1 } },
+    observedGeneration: 1,
+    phase: 'Complete',
+    progress: '1/1',
+    sites: { ready: 1 },
     conditions: [{ type: 'Healthy', status: 'True', reason: 'Complete' }],
   },
 } as unknown as Bundle;

@@ -110,8 +110,15 @@ t.test('rancher: templates give what Go and YAML would give', async (t) => {
   const settings = `helm:\n  values:\n    ${values.join('\n    ')}`;
   const bundle = await read(t, { ...chart(), 'fleet.yaml': settings });
   t.strictSame((await atSite(bundle, 'oslo', { count: '3' }))?.chartValues, {
-    ...{ name: 'shop-oslo', count: 3, quoted: '3', label: '3', absent: '', nothing: null },
-    ...{ zone: 'north', shell: `\${PWD}/x`, oslo: 'key' },
+    name: 'shop-oslo',
+    count: 3,
+    quoted: '3',
+    label: '3',
+    absent: '',
+    nothing: null,
+    zone: 'north',
+    shell: `\${PWD}/x`,
+    oslo: 'key',
   });
   await t.rejects(atSite(bundle, 'rome'), /labels.count} is not set/);
   const off = `helm: { disablePreProcess: true, values: { a: "\${HOME}" } }`;
@@ -131,7 +138,10 @@ targetCustomizations: [{ clusterName: oslo, helm: { version: 2.0.0, values: { b:
     t.match(oslo?.names, ['HelmChart kube-system/shop', /^Secret kube-system\/shop-values/]);
     const { valuesSecrets, ...spec } = oslo?.objects['HelmChart kube-system/shop'].spec ?? {};
     t.strictSame(spec, {
-      ...{ repo: 'https://charts.example.com', chart: 'db', version: '2.0.0', timeout: '90s' },
+      repo: 'https://charts.example.com',
+      chart: 'db',
+      version: '2.0.0',
+      timeout: '90s',
       targetNamespace: 'till',
     });
     t.ok(oslo?.objects[`Secret kube-system/${valuesSecrets[0].name}`]);
@@ -241,8 +251,11 @@ t.test('rancher: .fleetignore and a fleet.yaml of its own keep files out', async
     'c.yaml': configMap('c'),
     old: { 'x.yaml': configMap('x') },
     app: {
-      ...{ '.fleetignore': 'c.yaml', 'b.yaml': configMap('b'), 'c.yaml': '{' },
-      ...{ 'd.draft.yaml': '{', 'fleet.yaml': configMap('fleet') },
+      '.fleetignore': 'c.yaml',
+      'b.yaml': configMap('b'),
+      'c.yaml': '{',
+      'd.draft.yaml': '{',
+      'fleet.yaml': configMap('fleet'),
     },
     db: plain('{}'),
   });

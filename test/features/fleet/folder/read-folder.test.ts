@@ -6,7 +6,9 @@ import { atSite, CHART, configMap, read } from './support.ts';
 t.test('fleet apply: a manifest with a misspelt extension is named', async (t) => {
   const text = '# The till\n---\napiVersion: v1\nkind: ConfigMap\nmetadata: {name: a}\n';
   const root = testdir(t, {
-    ...{ 'a.yaml': text, 'a.yaml.bak': text, 'b.yam': text },
+    'a.yaml': text,
+    'a.yaml.bak': text,
+    'b.yam': text,
     'c.jsno': '{\n  "kind": "ConfigMap" }',
     'README.md': `An example:\n${text}`,
   });

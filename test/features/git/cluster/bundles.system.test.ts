@@ -113,7 +113,9 @@ await t.test(
 
     const kind = 'ValidatingWebhookConfiguration';
     const webhook = {
-      ...{ name: 'down.example.com', sideEffects: 'None', admissionReviewVersions: ['v1'] },
+      name: 'down.example.com',
+      sideEffects: 'None',
+      admissionReviewVersions: ['v1'],
       clientConfig: { service: { namespace: 'shop', name: 'missing' } },
       rules: [
         { apiGroups: ['*'], apiVersions: ['*'], resources: ['bundles'], operations: ['CREATE'] },

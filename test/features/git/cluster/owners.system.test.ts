@@ -21,11 +21,16 @@ await t.test('git: what a file or a Bundle has is neither written nor pruned', a
   // They have recorded their objects, and not written them yet: git's annotation is still there.
   const ofFile = { file: 'shop.yaml', state: 'Pending', node: 'n1', message: '', checksum: '' };
   await client.create(MANIFESTS.name, {
-    ...{ apiVersion: 'skein.io/v1', kind: 'Manifest', metadata: { name: 'shop.yaml' } },
+    apiVersion: 'skein.io/v1',
+    kind: 'Manifest',
+    metadata: { name: 'shop.yaml' },
     status: { ...ofFile, copies: [], objects: ['/core/configmaps/shop/filed'], obsolete: [] },
   } as never);
   const bundle = await client.create(SITE_BUNDLES.name, {
-    ...{ apiVersion: 'skein.io/v1', kind: 'SiteBundle', metadata: { name: 'till' }, spec: {} },
+    apiVersion: 'skein.io/v1',
+    kind: 'SiteBundle',
+    metadata: { name: 'till' },
+    spec: {},
   } as never);
   const body = { status: { objects: ['/core/configmaps/shop/bundled'] } };
   const patch = { type: 'merge', body } as const;

@@ -61,7 +61,12 @@ export async function follow(t: Test, cluster: TestCluster, pass: (ms: number) =
   const roleRef = { apiGroup: 'rbac.authorization.k8s.io', kind: 'ClusterRole', name: 'git' };
   const subjects = [{ kind: 'ServiceAccount', ...keyOf('git') }];
   const world = {
-    ...{ cluster, client, repository, server, loaded, get },
+    cluster,
+    client,
+    repository,
+    server,
+    loaded,
+    get,
     /** Starts the controller anew, with nothing in memory. */
     lead(): void {
       leadership.abort();

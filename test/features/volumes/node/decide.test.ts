@@ -69,8 +69,14 @@ const wide = { graph: { ...graph, sizeBytes: 2 * SIZE } };
 function stepOf(node: string, status: VolumeStatus | undefined, given: Given): string {
   const { cluster, now } = context;
   const disk: Disk = {
-    ...{ id: `disk-${node}`, volumeUid: 'uid', createdAt: now, modifiedAt: now, sizeBytes: SIZE },
-    ...{ cluster, epoch: status?.epoch ?? 0, wasInSync: copyOn(status, node)?.state === 'InSync' },
+    id: `disk-${node}`,
+    volumeUid: 'uid',
+    createdAt: now,
+    modifiedAt: now,
+    sizeBytes: SIZE,
+    cluster,
+    epoch: status?.epoch ?? 0,
+    wasInSync: copyOn(status, node)?.state === 'InSync',
     ...given.file,
   };
   const spec = { sizeBytes: given.wantedBytes ?? SIZE };

@@ -10,7 +10,13 @@ const turn = (
   perSecond: number,
   cpuMs: number,
 ): Turn => ({
-  ...{ product, first, perSecond, cpuMs, verb: 'create', p99Ms: 10, way: 'one connection' },
+  product,
+  first,
+  perSecond,
+  cpuMs,
+  verb: 'create',
+  p99Ms: 10,
+  way: 'one connection',
 });
 
 t.test('bench: medians of both servers, their ratio and the goal stand in a row', async (t) => {

@@ -113,14 +113,20 @@ t.test(
       kubepods: {
         'cgroup.controllers': 'cpu memory pids',
         'cgroup.subtree_control': '',
-        ...{ 'cpu.weight': '', 'cpu.max': '', 'memory.max': '', 'pids.max': '' },
+        'cpu.weight': '',
+        'cpu.max': '',
+        'memory.max': '',
+        'pids.max': '',
         besteffort: { 'cpu.weight': '' },
         burstable: {
           'cgroup.controllers': 'cpu memory pids',
           'cgroup.subtree_control': '',
           'cpu.weight': '',
           poda: {
-            ...{ 'cpu.weight': '', 'cpu.max': '', 'memory.max': '', 'pids.max': '' },
+            'cpu.weight': '',
+            'cpu.max': '',
+            'memory.max': '',
+            'pids.max': '',
             two: { 'memory.oom.group': '0' },
           },
         },

@@ -27,7 +27,8 @@ async function setUp(t: Test, keep = async () => {}) {
     node.client.create('Pod', {
       metadata: { namespace: 'default', name: 'p', labels: { app: 'shop' } },
       spec: {
-        ...{ nodeName: NODE, restartPolicy },
+        nodeName: NODE,
+        restartPolicy,
         initContainers: [{ ...shell('exit 0'), name: 'init' }],
         containers: [main],
       },
@@ -44,7 +45,10 @@ t.test('log keeping: earlier restarts are offered, and at the deletion the rest'
   await create(shell('exit 3'));
   await until(() => offered.length > 0);
   t.match(offered[0], {
-    ...{ pod: 'p', container: 'main', restartCount: 0, ended: { exitCode: 3 } },
+    pod: 'p',
+    container: 'main',
+    restartCount: 0,
+    ended: { exitCode: 3 },
     namespaceUid: 'uid of default',
   });
   await remove();

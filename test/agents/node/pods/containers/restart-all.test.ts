@@ -127,7 +127,12 @@ t.test('restart all: a new agent goes on from wherever the runtime shows', async
   const stepsAfter = (runs: Record<string, readonly [round: number, code?: number]>) => {
     const containers = Object.entries(runs).map(
       ([name, [round, code]]): AdoptedContainer => ({
-        ...{ name, id: name, round, restartCount: round, startedAtMs: NOW, imageId: '' },
+        name,
+        id: name,
+        round,
+        restartCount: round,
+        startedAtMs: NOW,
+        imageId: '',
         hash: hashOf({ name, image }),
         limits: limitsOf({ name }),
         exit: code === undefined ? undefined : exit(code, 0, name),

@@ -32,7 +32,9 @@ class Machine {
   constructor(policy: Partial<CollectionPolicy> = {}) {
     const { store, clock } = this;
     const deps = {
-      ...{ store, clock, log: silentLogger },
+      store,
+      clock,
+      log: silentLogger,
       wanted: () => this.wanted,
       pins: {
         read:

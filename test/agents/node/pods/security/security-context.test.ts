@@ -145,8 +145,13 @@ t.test('security: every setting reaches the Docker request', async (t) => {
   });
   const body = createBody(
     {
-      ...{ name: 'n', image: 'i', labels: {}, security },
-      ...{ network: 'private', ipc: 'private', pid: 'private' },
+      name: 'n',
+      image: 'i',
+      labels: {},
+      security,
+      network: 'private',
+      ipc: 'private',
+      pid: 'private',
     },
     { logRotation: { fileMib: 10, files: 2 }, cgroupVersion: 2 },
   );

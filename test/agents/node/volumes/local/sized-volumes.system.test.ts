@@ -84,7 +84,11 @@ async function start(t: Test, size: string, reclaimPolicy = 'Delete') {
   const patchClaim = (body: object, options = {}) =>
     client.patch('PersistentVolumeClaim', KEY, merge(body), options);
   return {
-    ...{ client, root, name, disk, volume },
+    client,
+    root,
+    name,
+    disk,
+    volume,
     image: `${root}/sized/${name}/image`,
     path: `${root}/sized/${name}/mount/data`,
     problem: () => agent?.current?.report().problems[0],

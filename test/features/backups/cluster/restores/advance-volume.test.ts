@@ -39,7 +39,9 @@ async function outcomeOf({ mayBegin = true, isDone = true, ...given }: Case): Pr
   const pass = {
     context: { client: cache.clientWith({ patch: async () => done.push('unblock') }) },
     restore: { metadata: { name: 'r' } },
-    ...{ faults: [], held: [], waitedMs: () => 0 },
+    faults: [],
+    held: [],
+    waitedMs: () => 0,
     async order() {
       done.push('fill');
       return isDone;

@@ -18,7 +18,12 @@ export const NEVER = new AbortController().signal;
 const PART = { snapshot: 'abcd1234', bytes: 1 };
 /** It has the data of the claim `data` only. */
 export const INDEX: RunIndex = {
-  ...{ site: 's', schedule: 'nightly', run: 'nightly-1', state: PART, images: [], failed: [] },
+  site: 's',
+  schedule: 'nightly',
+  run: 'nightly-1',
+  state: PART,
+  images: [],
+  failed: [],
   volumes: [{ ...PART, namespace: 'shop', claim: 'data', format: 'tar' }],
 };
 

@@ -29,9 +29,15 @@ const DATABASE = {
 };
 /** As a node reports the restored copy, once its claim is deleted. */
 const COPY = {
-  ...{ name: 'pvc-1', claim: 'shop/data-db-0-restored', local: { path: '/v/pvc-1' } },
-  ...{ deletedAt: '2025-01-01T00:00:00Z', keptUntil: '', remainingMs: 1 },
-  ...{ storageClass: 'local', storage: '1Gi', accessModes: ['ReadWriteOnce'] },
+  name: 'pvc-1',
+  claim: 'shop/data-db-0-restored',
+  local: { path: '/v/pvc-1' },
+  deletedAt: '2025-01-01T00:00:00Z',
+  keptUntil: '',
+  remainingMs: 1,
+  storageClass: 'local',
+  storage: '1Gi',
+  accessModes: ['ReadWriteOnce'],
 };
 
 for (const state of ['in use', 'being deleted']) {

@@ -30,8 +30,14 @@ t.setTimeout(0);
 const cwd = testdir(t, { 'game-day.yaml': YAML });
 const handlers = { servers: async () => ({ servers: [{ node: 'a', origin: api.url }] }) };
 const quote = {
-  ...{ node: 'a', pod: 'shop-0', podUid: 'uid', container: 'app', restartCount: 0, exitCode: 137 },
-  ...{ endedAt: '2026-03-01T10:00:06.500Z', lines: ['card 4111\x1b]0;x'] },
+  node: 'a',
+  pod: 'shop-0',
+  podUid: 'uid',
+  container: 'app',
+  restartCount: 0,
+  exitCode: 137,
+  endedAt: '2026-03-01T10:00:06.500Z',
+  lines: ['card 4111\x1b]0;x'],
 };
 const ended: Answers['ended'] = async () => ({ quotes: [quote], omitted: 0, unasked: ['b'] });
 const diagnostics = { handlers, answers: async () => ({ ended }) as Answers };

@@ -12,13 +12,12 @@ import {
 import { failedStep, gameDayWith, HOSTILE, statusOf, step } from './support.ts';
 
 const advice = {
-  ...{
-    weakness: 'OneReplica' as const,
-    workload: 'deployment/shop',
-    problem: HOSTILE,
-    remedy: HOSTILE,
-  },
-  ...{ commands: [HOSTILE], faults: ['kill-pod'] },
+  weakness: 'OneReplica' as const,
+  workload: 'deployment/shop',
+  problem: HOSTILE,
+  remedy: HOSTILE,
+  commands: [HOSTILE],
+  faults: ['kill-pod'],
 } as const;
 const report = reportOf({
   name: 'shop',
@@ -28,11 +27,18 @@ const report = reportOf({
   lastLines: {
     quotes: [
       {
-        ...{ node: 'a', pod: 'shop-0', podUid: 'uid', container: 'app', restartCount: 0 },
-        ...{ endedAt: '2026-03-01T10:00:06Z', exitCode: 137, lines: ['paid', HOSTILE] },
+        node: 'a',
+        pod: 'shop-0',
+        podUid: 'uid',
+        container: 'app',
+        restartCount: 0,
+        endedAt: '2026-03-01T10:00:06Z',
+        exitCode: 137,
+        lines: ['paid', HOSTILE],
       },
     ],
-    ...{ omitted: 2, unasked: [] },
+    omitted: 2,
+    unasked: [],
   },
 });
 // The test fails if the page sends any request.

@@ -130,8 +130,12 @@ t.test(
 
 t.test('report: the text says what broke first, with its cause and the advice', async (t) => {
   const advice = {
-    ...{ weakness: 'OneReplica' as const, workload: 'deployment/shop', problem: 'One replica.' },
-    ...{ remedy: 'Run several', commands: ['kubectl scale'], faults: ['kill-pod'] },
+    weakness: 'OneReplica' as const,
+    workload: 'deployment/shop',
+    problem: 'One replica.',
+    remedy: 'Run several',
+    commands: ['kubectl scale'],
+    faults: ['kill-pod'],
   } as const;
   const status = statusOf([failedStep(0), inconclusive(1, 'NoEffect')]);
   t.equal(

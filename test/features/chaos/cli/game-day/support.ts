@@ -36,14 +36,19 @@ export function step(index: number, more: Partial<StepStatus> = {}): StepStatus 
   const { name = '', kind = 'PodChaos', spec } = SPEC.faults[index] ?? {};
   const atMs = 5000 + 20_000 * index;
   return {
-    ...{ name, kind, action: String(spec?.['action']), phase: 'Passed', reason: 'SteadyStateHeld' },
-    ...{
-      message: 'The steady state held.',
-      targets: ['default/shop-1'],
-      counters: { packetsDropped: 7 },
-    },
-    ...{ startedAtMs: atMs, injectedAtMs: atMs + 200, faultEndedAtMs: atMs + 10_000 },
-    ...{ recoveryMs: 2000, endedAtMs: atMs + 19_000 },
+    name,
+    kind,
+    action: String(spec?.['action']),
+    phase: 'Passed',
+    reason: 'SteadyStateHeld',
+    message: 'The steady state held.',
+    targets: ['default/shop-1'],
+    counters: { packetsDropped: 7 },
+    startedAtMs: atMs,
+    injectedAtMs: atMs + 200,
+    faultEndedAtMs: atMs + 10_000,
+    recoveryMs: 2000,
+    endedAtMs: atMs + 19_000,
     probes: [{ name: 'requests', samples: 190, errors: 0, slow: 0 }],
     ...more,
   };
@@ -55,7 +60,10 @@ export function failedStep(index: number, answer = 'connection refused'): StepSt
   const subject = { kind: 'Service', namespace: 'default', name: 'shop' };
   const remedies = [{ text: 'Read its log', command: `kubectl logs ${answer}` }];
   return step(index, {
-    ...{ phase: 'Failed', reason: 'ErrorsAboveLimit', probe: 'requests', atMs },
+    phase: 'Failed',
+    reason: 'ErrorsAboveLimit',
+    probe: 'requests',
+    atMs,
     message: `Probe requests: 40 of 190 samples failed. The first: ${answer}.`,
     why: { subject, reason: 'NoReadyPod', cause: `No pod is ready: ${answer}`, remedies },
     probes: [
@@ -78,16 +86,16 @@ export function statusOf(steps: readonly StepStatus[]): GameDayStatus {
   const isBroken = (atMs: number) =>
     steps.some((one) => one.atMs !== undefined && atMs >= one.atMs && atMs < one.atMs + 4000);
   const points = Array.from({ length: 44 }, (_, second) => second * 1000).map((atMs) => ({
-    ...{ atMs, samples: 10, slow: 0 },
+    atMs,
+    samples: 10,
+    slow: 0,
     ...(isBroken(atMs) ? { errors: 10 } : { errors: 0, latencyMaxMs: 8 + (atMs % 7) }),
   }));
   return {
-    ...{
-      phase: 'Finished',
-      seed: 7,
-      startTime: '2026-03-01T10:00:00.250Z',
-      countedUntilMs: 44_000,
-    },
+    phase: 'Finished',
+    seed: 7,
+    startTime: '2026-03-01T10:00:00.250Z',
+    countedUntilMs: 44_000,
     steps,
     series: [{ name: 'requests', stepMs: 1000, points }],
     timeline: [

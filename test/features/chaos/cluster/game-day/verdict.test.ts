@@ -237,7 +237,10 @@ t.test('game day: one lost sample of a pod does not end a long baseline', async 
   const faults = [{ name: 'f', kind: 'PodChaos', spec: {} } as const];
   const game = { ...planGameDay({ steadyState, faults, steadyFor: '40s' }, 1), prefix: 'day' };
   const seconds = Array.from({ length: 42 }, (_, at) => ({
-    ...{ atMs: at * 1000, samples: 2, errors: 0, slow: 0 },
+    atMs: at * 1000,
+    samples: 2,
+    errors: 0,
+    slow: 0,
     ...(at === 35 && { unseen: { pod: 'web-3', isGap: true } }),
   }));
   const seen = { nowMs: 42_000, untilMs: 42_000, seconds: [seconds], entries: [], isPaused: false };

@@ -105,7 +105,10 @@ export async function startLink(t: Test) {
     async openStream(_peer, protocol, options) {
       const stream = await site.openStream(hub.self, protocol, options);
       return {
-        ...{ peer: stream.peer, protocol, closed: stream.closed, frames: counted(stream) },
+        peer: stream.peer,
+        protocol,
+        closed: stream.closed,
+        frames: counted(stream),
         write: (frame) => stream.write(frame),
         drained: () => stream.drained(),
         send: (frame) => stream.send(frame),

@@ -58,8 +58,16 @@ async function start(
   const leadership = new AbortController();
   const ignore = (): void => undefined;
   const context = {
-    ...{ client, clock, logger, random: seededRandom(1), signal: leadership.signal, term: 1 },
-    ...{ events: { event: ignore }, report: ignore, onAssignment: ignore, onConnection: ignore },
+    client,
+    clock,
+    logger,
+    random: seededRandom(1),
+    signal: leadership.signal,
+    term: 1,
+    events: { event: ignore },
+    report: ignore,
+    onAssignment: ignore,
+    onConnection: ignore,
     site: 'north',
     channels: { request: async () => ({ bytes: Buffer.from(text), signature: '' }) },
     isConnected: () => true,
@@ -78,7 +86,9 @@ async function start(
   const until = (condition: () => unknown) => site.until(condition, 100);
   let sequence = 0;
   return {
-    ...{ ...site, status, until },
+    ...site,
+    status,
+    until,
     /** Resolves with the report once it has this state. */
     async assign(values: Record<string, unknown>, state: string, undoTo?: string) {
       sequence++;

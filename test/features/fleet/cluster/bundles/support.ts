@@ -133,7 +133,11 @@ export async function startBundles(t: Test, options: SiteOptions = {}) {
   await grant(client);
   let sequence = 2e14;
   const world = {
-    ...{ fleet, north, client, nodes, hub },
+    fleet,
+    north,
+    client,
+    nodes,
+    hub,
     assign<T extends BundleAssignment>(assignment: T): T {
       assigned.set(assignment.name, assignment);
       hub.assign('north', BUNDLE_ASSIGNMENTS, [...assigned.values()]);

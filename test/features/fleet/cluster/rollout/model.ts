@@ -209,7 +209,13 @@ export class Model {
 
   #run(site: ModelSite, { name, sequence, revision, staged }: RevisionAssignment): BundleReport {
     const report = (state: BundleReport['state'], reason: string = state): BundleReport => ({
-      ...{ name, sequence, revision, state, reason, assignment: '', message: 'as it says' },
+      name,
+      sequence,
+      revision,
+      state,
+      reason,
+      assignment: '',
+      message: 'as it says',
       ...(site.runs && { applied: site.runs }),
       ...(staged && { staged }),
     });

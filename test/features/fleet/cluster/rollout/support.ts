@@ -56,7 +56,12 @@ export async function startRollouts(t: Test, names: readonly string[]) {
       throw new Error(`${error.message}: ${JSON.stringify(bundle()?.status)}`);
     });
   return {
-    ...{ fleet, client, contexts, harmed, bundle, until },
+    fleet,
+    client,
+    contexts,
+    harmed,
+    bundle,
+    until,
     create(more: object = {}, metadata = SHOP) {
       const content = { files: [{ name: 'web.yaml', text: workload(`"\${fleet.values.image}"`) }] };
       const rollout = { soakSeconds: 5, deadlineSeconds: 20 };

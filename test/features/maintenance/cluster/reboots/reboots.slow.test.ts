@@ -61,7 +61,10 @@ t.test('reboots: nothing begins while any guard fails', async (t) => {
     return site.patch(REPLICATED_VOLUMES, VOLUME, { status });
   };
   await site.create('ReplicatedVolume', REPLICATED_VOLUMES, VOLUME, {
-    ...{ sizeBytes: 2 ** 30, fsType: 'ext4', rebuildBytesPerSecond: 1, replaceAfterSeconds: 600 },
+    sizeBytes: 2 ** 30,
+    fsType: 'ext4',
+    rebuildBytesPerSecond: 1,
+    replaceAfterSeconds: 600,
     owner: { kind: 'PersistentVolumeClaim', namespace: 'default', name: 'data', uid: 'u' },
   });
   await setCopy('OutOfDate');

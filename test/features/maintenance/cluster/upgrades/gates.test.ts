@@ -81,8 +81,13 @@ function roundOf(given: Case): Round {
       ),
     }),
     memory: { answers, stable: { what: 'a 1', sinceMs: 0 } },
-    ...{ status, others, witnesses: [], level: 4, keys: ['key'] },
-    ...{ nowMs: Date.parse('2027-01-04T02:30:00Z'), monotonicMs: 30_000 },
+    status,
+    others,
+    witnesses: [],
+    level: 4,
+    keys: ['key'],
+    nowMs: Date.parse('2027-01-04T02:30:00Z'),
+    monotonicMs: 30_000,
   };
 }
 

@@ -74,13 +74,15 @@ esac
 /** Returns the bytes of a signed package, whose program prints its version if its files fit together. */
 export function smallPackage(version: string, contents: Contents = {}): Promise<Buffer> {
   const fields = {
-    ...{ Package: 'skein', Version: version, Architecture: THIS_MACHINE.architecture },
-    ...{
-      Maintainer: 'a <a@example.com>',
-      Description: 'small\n and more',
-      Depends: 'libc6 (>= 2)',
-    },
-    ...{ 'Installed-Size': '1000', 'Skein-Feature-Levels': '2-4', ...contents.fields },
+    Package: 'skein',
+    Version: version,
+    Architecture: THIS_MACHINE.architecture,
+    Maintainer: 'a <a@example.com>',
+    Description: 'small\n and more',
+    Depends: 'libc6 (>= 2)',
+    'Installed-Size': '1000',
+    'Skein-Feature-Levels': '2-4',
+    ...contents.fields,
   };
   const scripts = { postinst: `echo ${version} >/etc/configured`, ...contents.scripts };
   return withStage(async (out) => {
@@ -191,7 +193,8 @@ export class SmallMachine {
   /** The machine as a node of this version sees it. */
   seenBy(version: string): Machine {
     return {
-      ...{ root: this.root, architecture: this.#family.architecture },
+      root: this.root,
+      architecture: this.#family.architecture,
       node: { pid: NODE_PID, version, directory: '/usr/lib/skein/' },
       run: (...command) =>
         runCommand('chroot', [this.root, ...command], {

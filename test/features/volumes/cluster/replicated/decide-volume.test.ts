@@ -74,8 +74,14 @@ function factsOf(given: Case): VolumeFacts {
       owner,
     },
     status: {
-      ...{ cluster: 'here', epoch: 9, seededAt: ago(9000), isProvisioned: true, isDirty: true },
-      ...{ deviceBytes: sizeBytes, fileSystemBytes: sizeBytes, ...open('a') },
+      cluster: 'here',
+      epoch: 9,
+      seededAt: ago(9000),
+      isProvisioned: true,
+      isDirty: true,
+      deviceBytes: sizeBytes,
+      fileSystemBytes: sizeBytes,
+      ...open('a'),
       copies: present<Partial<Copy>>({ a: {}, b: {}, ...copies }).map(([node, copy], link) => ({
         node,
         link,
@@ -93,7 +99,11 @@ function factsOf(given: Case): VolumeFacts {
       ]),
     ),
     pods: pods.map((pod) => ({ name: 'db', node: 'a', ageMs: HOUR_MS, ...pod })),
-    ...{ cluster: 'here', nowMs: NOW_MS, leadingMs: HOUR_MS, unchangedMs: 0, idleMs: 0 },
+    cluster: 'here',
+    nowMs: NOW_MS,
+    leadingMs: HOUR_MS,
+    unchangedMs: 0,
+    idleMs: 0,
     ...rest,
   };
 }

@@ -108,7 +108,14 @@ export async function snapshotCluster(t: Test, controllers = ['volume-snapshots'
   await cluster.until('the class exists', () => cluster.list(SNAPSHOT_CLASSES).length > 0);
 
   return {
-    ...{ cluster, client, settle, snapshot, volumes, create, bind, source },
+    cluster,
+    client,
+    settle,
+    snapshot,
+    volumes,
+    create,
+    bind,
+    source,
     contents: () => client.informer(SNAPSHOT_CONTENTS).list(),
     errorOf: (name?: string, within?: string) => snapshot(name, within)?.status?.error?.message,
     reasons: () =>

@@ -15,7 +15,9 @@ import { VirtualClock } from '../../../../../support/virtual-clock.ts';
 const HOUR_MS = 3_600_000;
 const newKey = () => ({
   ...deriveKeyPair(new Uint8Array(1)),
-  ...{ generation: 0, createdAtMs: 0, request: '' },
+  generation: 0,
+  createdAtMs: 0,
+  request: '',
 });
 
 function pair({ isMetered = false } = {}) {

@@ -10,8 +10,13 @@ import {
 } from '../../../../../../agents/node/network/wireguard/nat/relays.ts';
 
 const peerOf = (name: string, more: Partial<Peer> = {}): Peer => ({
-  ...{ name, address: '', podCidrs: [], record: { keys: [], sending: 0 } },
-  ...{ isUndialable: false, isWorker: false, ...more },
+  name,
+  address: '',
+  podCidrs: [],
+  record: { keys: [], sending: 0 },
+  isUndialable: false,
+  isWorker: false,
+  ...more,
 });
 const RANKED = rankRelays([
   peerOf('c'),
