@@ -15,7 +15,10 @@ async function bench(t: Test) {
   const clock = new VirtualClock();
   const store = createLocalStore();
   const world = {
-    ...{ leads: true, commit: 10, match: 10, state: 'replicate' },
+    leads: true,
+    commit: 10,
+    match: 10,
+    state: 'replicate',
     voters: ['a', 'b', 'w'],
     link: { connected: true } as { connected: boolean; via?: string },
   };

@@ -24,7 +24,10 @@ t.test('choose link: both ends of the same connections choose the same one', asy
           connections.map(
             ({ dialledByA, sequence, via, isSpare }): Choosable & { key: string } => ({
               key: `${dialledByA} ${sequence}`,
-              ...{ peer, via, isViaWitness: via === 'witness', isSpare },
+              peer,
+              via,
+              isViaWitness: via === 'witness',
+              isSpare,
               usable: true,
               dialledByUs: dialledByA === isA,
               sequence,

@@ -73,7 +73,9 @@ export class NatNetwork {
     const node = await startNode(this.#t, {
       listen: [`/ip4/${address}/tcp/${port}`],
       announce: [`/ip4/${address}/tcp/${(front.address() as AddressInfo).port}`],
-      ...{ dialFrom, metrics, ...options },
+      dialFrom,
+      metrics,
+      ...options,
     });
     const host: Host = { node, address, router, metrics, events: [] };
     node.onPeer((event) => host.events.push(event));

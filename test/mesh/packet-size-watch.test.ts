@@ -15,7 +15,9 @@ function bench(paths: Record<string, Path>) {
   const mesh = {
     peers: () =>
       Object.entries(paths).map(([peer, path]) => ({
-        ...{ peer, connected: true, addresses: [] },
+        peer,
+        connected: true,
+        addresses: [],
         ...(path === 'metered' && { metered: true as const }),
       })),
     onPeer: (listener: typeof emit) => {

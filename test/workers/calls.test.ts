@@ -50,7 +50,9 @@ async function setUp(t: Test) {
   const owner = { apiVersion: 'v1', kind: 'Node', ...W, uid: `${node.metadata.uid}` };
   const mirror = (spec: Partial<Pod['spec']> = {}): Pod => ({
     metadata: {
-      ...{ namespace, name: 'static', annotations: { [MIRROR]: 'x' } },
+      namespace,
+      name: 'static',
+      annotations: { [MIRROR]: 'x' },
       ownerReferences: [{ ...owner, controller: true }],
     },
     spec: { nodeName: 'w', containers: [{ name: 'main', image: 'app' }], ...spec },
@@ -68,7 +70,8 @@ async function setUp(t: Test) {
 }
 
 const tokenFor = ({ metadata: { name, uid = '' } }: Pod) => ({
-  ...{ audiences: [], expirationSeconds: 600 },
+  audiences: [],
+  expirationSeconds: 600,
   pod: { name, uid },
 });
 
@@ -188,7 +191,8 @@ t.test(
 t.test('calls: a malformed call is answered with 400, and has no effect', async (t) => {
   const { world, uplink, own } = await setUp(t);
   const call = (method: string, ...args: unknown[]) => ({
-    ...{ method, manager: 'test' },
+    method,
+    manager: 'test',
     text: JSON.stringify(args),
   });
   const patch = merge({ status: { message: 'x' } });
@@ -250,7 +254,8 @@ t.test('calls: a worker provisions and reclaims its own local volumes only', asy
     return admin.create('PersistentVolumeClaim', {
       metadata: { namespace, name: node, annotations },
       spec: {
-        ...{ accessModes: ['ReadWriteOnce'], storageClassName: 'local' },
+        accessModes: ['ReadWriteOnce'],
+        storageClassName: 'local',
         resources: { requests: { storage: '1Gi' } },
       },
     });

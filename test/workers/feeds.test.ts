@@ -24,7 +24,9 @@ async function addPod({ workers, pods }: { readonly workers: number; readonly po
   const sent: string[] = [];
   const [first] = Array.from({ length: workers }, (_, at) =>
     feeds.open({
-      ...{ node: `w${at}`, held: new Map(), onFailure: t.error },
+      node: `w${at}`,
+      held: new Map(),
+      onFailure: t.error,
       async send(frame) {
         if (frame.kind === 'changes') sent.push(...frame.changes.map(([key]) => `w${at} ${key}`));
       },

@@ -48,7 +48,10 @@ async function asAdmin() {
   const file = await readFile(dataPaths(home.dataDir).adminKubeconfig, 'utf8');
   const { clusters, users } = parse(file);
   return {
-    ...{ host, port, servername: 'edge', ca: core.keyring.authorityPems.join('\n') },
+    host,
+    port,
+    servername: 'edge',
+    ca: core.keyring.authorityPems.join('\n'),
     cert: atob(users[0].user['client-certificate-data']),
     key: atob(users[0].user['client-key-data']),
     isCurrent: atob(clusters[0].cluster['certificate-authority-data']).includes(

@@ -101,7 +101,9 @@ async function setUp(t: Test) {
     const { mesh, gateway } = world.replicas.get(name) as TestReplica;
     const verdicts: unknown[] = [];
     const watch: WorkerWatch = new WorkerWatch({
-      ...{ mesh, store: world.store, clock: world.clock },
+      mesh,
+      store: world.store,
+      clock: world.clock,
       replicas: { presenceOf: () => undefined, onChange: () => () => {} },
       followOwn: (listener) => gateway.followAttendance(listener),
       onChange: () => {

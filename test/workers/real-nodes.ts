@@ -33,8 +33,11 @@ export async function realNodes(t: Test, replicasMax: number) {
   };
   return {
     settingsOf: async (nodeName: string): Promise<ApiNodeSettings> => ({
-      ...{ nodeName, replicasMax, dataDir: `${root}/${nodeName}` },
-      ...{ apiPort: await freePort(), meshPort: await freePort() },
+      nodeName,
+      replicasMax,
+      dataDir: `${root}/${nodeName}`,
+      apiPort: await freePort(),
+      meshPort: await freePort(),
     }),
     startReplica: async (settings: ApiNodeSettings, token?: string) =>
       keep(await startApiNode(settings, token)),
@@ -60,7 +63,9 @@ async function startWorker(settings: ApiNodeSettings) {
   const core = await openWorker(
     {
       ...(await openRuntime({ name: 'docker', socketPath: '/nonexistent' })),
-      ...{ ...configOf(settings), paths: dataPaths(settings.dataDir), stops },
+      ...configOf(settings),
+      paths: dataPaths(settings.dataDir),
+      stops,
       shared: {
         clock,
         random,
@@ -70,8 +75,11 @@ async function startWorker(settings: ApiNodeSettings) {
         priorityProblem: undefined,
         links: new EventEmitter(),
       },
-      ...{ signal: new AbortController().signal, begin: async () => {}, features: [] },
-      ...{ onRemoved: ended.resolve, onFatal: ended.resolve },
+      signal: new AbortController().signal,
+      begin: async () => {},
+      features: [],
+      onRemoved: ended.resolve,
+      onFatal: ended.resolve,
     },
     () => ({ kind: 'running' }),
   );

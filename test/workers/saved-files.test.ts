@@ -112,8 +112,12 @@ t.test('saved tokens: the last one serves only the same request, without a repli
   const create = (change: object = {}) =>
     savedTokens({ client: { requestToken }, copy, vault, log, directoryOf }).create(
       {
-        ...{ namespace: 'default', serviceAccount: 'app', pod: { name: 'web', uid: 'u' } },
-        ...{ audiences: [], expirationSeconds: 600, ...change },
+        namespace: 'default',
+        serviceAccount: 'app',
+        pod: { name: 'web', uid: 'u' },
+        audiences: [],
+        expirationSeconds: 600,
+        ...change,
       },
       new AbortController().signal,
     );

@@ -46,7 +46,9 @@ type WorkerOptions = { isBehindNat?: boolean; trusted?: boolean; serves?: Servin
 
 /** A node's peer id is its name. */
 export const recordOf = (node: string) => ({
-  ...{ node, peer: node, api: '10.0.0.9:6443' },
+  node,
+  peer: node,
+  api: '10.0.0.9:6443',
   addresses: ['/ip4/10.0.0.9/tcp/7443'],
 });
 
@@ -55,7 +57,8 @@ export class World {
   readonly network = new MemoryNetwork(this.clock);
   readonly state = new StoreState();
   readonly store = createReplicatedStore({
-    ...{ state: this.state, clock: this.clock },
+    state: this.state,
+    clock: this.clock,
     consensus: applyAtOnce(this.state),
   });
   readonly replicas = new Map<string, TestReplica>();
@@ -173,7 +176,8 @@ export class World {
     const permissions = createPermissions(this.store, ['Node', 'RBAC']);
     const tokens: NonNullable<Parameters<typeof createVerbs>[0]['tokens']> = {
       issue: async ({ serviceAccount, audiences }) => ({
-        ...{ token: `token of ${serviceAccount}`, audiences },
+        token: `token of ${serviceAccount}`,
+        audiences,
         expirationTimestamp: '2030-01-01T00:00:00Z',
       }),
     };

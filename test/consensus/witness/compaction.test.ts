@@ -19,13 +19,11 @@ async function deletedAfter(events: string): Promise<number> {
   const keyChanges = new KeyChanges();
   const served = Promise.withResolvers<(index: number) => Promise<unknown>>();
   const components = {
-    ...{
-      engine,
-      keyChanges,
-      clock: new VirtualClock(),
-      random: seededRandom(1),
-      logger: silentLogger,
-    },
+    engine,
+    keyChanges,
+    clock: new VirtualClock(),
+    random: seededRandom(1),
+    logger: silentLogger,
     mesh: {},
     inbox: { serve: (_message: unknown, handler: never) => served.resolve(handler) },
     raft: { status: () => ({ lastIndex: 30 }) },
@@ -88,7 +86,9 @@ t.test('witness: the larger the state, the later it asks for a snapshot', async 
   const logMibUntilAsked = async (stateMib: number) => {
     let isAsked = false;
     const components = {
-      ...{ keyChanges: new KeyChanges(), clock: new VirtualClock(), random: seededRandom(1) },
+      keyChanges: new KeyChanges(),
+      clock: new VirtualClock(),
+      random: seededRandom(1),
       inbox: { serve() {} },
       mesh: { request: async () => (isAsked = true) },
       raft: { status: () => ({ leader: 'a' }) },

@@ -18,7 +18,10 @@ import { FakeNodes, node, TestCluster } from '../../agents/cluster/support.ts';
 
 const claimOf = (name: string, more: Partial<Claim> = {}): Claim => ({
   holder: { kind: 'NodeChaos', name: `on-${name}`, uid: name },
-  ...{ nodes: [name], stops: ['vote'], care: 'experiment', ...more },
+  nodes: [name],
+  stops: ['vote'],
+  care: 'experiment',
+  ...more,
 });
 
 async function start(t: Test) {
@@ -43,7 +46,10 @@ async function start(t: Test) {
   t.teardown(() => clearInterval(turns));
   const context = await lead(1);
   return {
-    ...{ cluster, down, lead, context },
+    cluster,
+    down,
+    lead,
+    context,
     grant: async (claim: Claim) => take(context, claim, await observeLease(context)),
     held: async () =>
       (await observeLease(context)).holds

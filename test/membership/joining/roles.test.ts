@@ -21,9 +21,17 @@ import { createLocalStore } from '../../support/local-store.ts';
 import { put } from '../../support/store-values.ts';
 
 const CLUSTER: ClusterFile = {
-  ...{ clusterId: 'c', clusterCidr: '10.244.0.0/16', serviceCidr: '10.96.0.0/16' },
-  ...{ caCertificatePem: 'cert', caKeyPem: 'key', tokenKeyPem: 'token' },
-  ...{ members: [], node: 'first', peer: 'first', founder: true, settled: true },
+  clusterId: 'c',
+  clusterCidr: '10.244.0.0/16',
+  serviceCidr: '10.96.0.0/16',
+  caCertificatePem: 'cert',
+  caKeyPem: 'key',
+  tokenKeyPem: 'token',
+  members: [],
+  node: 'first',
+  peer: 'first',
+  founder: true,
+  settled: true,
 };
 const PLACE = { api: '10.0.0.2:6443', addresses: ['/ip4/10.0.0.2/tcp/7443'] };
 
@@ -63,7 +71,12 @@ async function setUp({ level = 4, delay = async () => {} }: Options = {}) {
   const remove = (node: string) =>
     removeNode({ store, consensus, mesh, client: client as never, clusterId: 'c', log }, node);
   const components = {
-    ...{ cluster: CLUSTER, keyring: { keys: CLUSTER }, store, consensus, log, remove },
+    cluster: CLUSTER,
+    keyring: { keys: CLUSTER },
+    store,
+    consensus,
+    log,
+    remove,
     replicasMax: 2,
     isAlive: async () => false,
     hasPods: async (node: string) => withPods.has(node),

@@ -31,7 +31,9 @@ function site({ replicas = 'ab', leaderAt = ROUTER, followerAt = ROUTER, hasWitn
   const meshOf = (self: string) => ({
     peers: (): PeerInfo[] => [
       ...[...replicas.replace(self, '')].map((peer) => ({
-        ...{ peer, connected: world.link !== 'cut', addresses: [] },
+        peer,
+        connected: world.link !== 'cut',
+        addresses: [],
         ...(world.link === 'relayed' && { via: 'w' }),
       })),
       ...(hasWitness
