@@ -14,7 +14,10 @@ const BUCKETS = 10;
 
 const GAUGES: readonly (readonly [Metric, (facts: ActorFacts) => number])[] = [
   [
-    gauge('skein_actors', 'Actors (controllers and node agents) that run on this node.'),
+    gauge(
+      'skein_actors',
+      'Actors that run on this node: controllers, node agents and handlers of messages.',
+    ),
     ({ tree }) => sumBelow(tree, () => 1),
   ],
   [
@@ -22,7 +25,7 @@ const GAUGES: readonly (readonly [Metric, (facts: ActorFacts) => number])[] = [
     ({ tree }) => sumBelow(tree, (info) => info.depth),
   ],
   [
-    gauge('skein_actor_restarts', 'Restarts of the running actors (controllers and node agents).'),
+    gauge('skein_actor_restarts', 'Restarts of the running actors.'),
     ({ tree }) => sumBelow(tree, (info) => info.restarts),
   ],
   [

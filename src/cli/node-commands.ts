@@ -156,7 +156,7 @@ function addActorsCommand(program: Command): void {
   clusterCommand(
     program,
     'actors',
-    "show the controllers and agents (actors) of this node, or of the kubeconfig's server: queue depth, rate, restarts, last failure",
+    "show the controllers, agents and message handlers (actors) of this node, or of the kubeconfig's server: queue depth, rate, restarts, last failure",
   )
     .addOption(outputOption())
     .action(async ({ output }: AtNode, command: Command) => {

@@ -94,7 +94,7 @@ export const SERVICE_CIDRS_LEVEL = 5;
 /** The levels that this release supports. */
 export const OUR_LEVELS: LevelRange = { min: 1, max: 5 };
 
-/** The levels of a member that does not serve LEVELS_METHOD: the first release had none. */
+/** The levels of a member that does not serve MEMBER_LEVELS: the first release had none. */
 export const FIRST_LEVELS: LevelRange = { min: 1, max: 1 };
 
 /**

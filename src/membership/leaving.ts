@@ -43,8 +43,10 @@ export async function requestLeave(mesh: Pick<Mesh, 'peers' | 'request'>): Promi
       await askPeer(mesh, LEAVE, { peer });
       return {};
     } catch (error) {
-      // Release 0.2.0 does not serve the method.
-      if (!hasCode(error, 'remote-failed')) throw error;
+      // Try the next member if this one is stopping or busy, or runs release 0.2.0, which does not
+      // serve the message.
+      if (!hasCode(error, 'remote-failed', 'actor-stopped', 'overloaded', 'mailbox-full'))
+        throw error;
       why = messageOf(error);
     }
   }

@@ -32,15 +32,18 @@ const ADDRESSES_MAX = 64;
 const WITNESS_REQUEST_MS = 30_000;
 
 const TEXT = v.pipe(v.string(), v.nonEmpty(), v.maxLength(TEXT_LENGTH_MAX));
-const ANNOUNCEMENT = v.object({
+const PLACE = {
   addresses: listOf(TEXT, ADDRESSES_MAX),
   start: v.exactOptional(count),
   incarnation: v.exactOptional(TEXT),
-});
+};
+/** A start is identified by its number together with its incarnation. */
+const namesWholeStart = <T extends Announcement>() =>
+  v.check<T>(({ start, incarnation }) => start === undefined || incarnation !== undefined);
+const ANNOUNCEMENT = v.pipe(v.object(PLACE), namesWholeStart());
+const LISTED_PEER = v.object({ peer: TEXT, ...PLACE, witness: v.exactOptional(v.literal(true)) });
 const PEER_LIST = v.object({
-  peers: v.array(
-    v.object({ peer: TEXT, ...ANNOUNCEMENT.entries, witness: v.exactOptional(v.literal(true)) }),
-  ),
+  peers: v.array(v.pipe(LISTED_PEER, namesWholeStart())),
   revision: count,
 });
 const GRANT = v.object({ clusterId: TEXT, ...PEER_LIST.entries });
@@ -59,7 +62,7 @@ export const WITNESS_PEERS = declareMessage({
 export const WITNESS_START = declareMessage({
   method: 'witness.announce',
   senders: ['witness'],
-  body: v.required(ANNOUNCEMENT),
+  body: v.required(v.object(PLACE)),
   answer: UNCHECKED,
   deadlineMs: WITNESS_REQUEST_MS,
   concurrentMax: 16,

@@ -5,7 +5,6 @@ import { volumeFor } from '../../agents/node/volumes/local/provisioning.ts';
 import type { Client } from '../../src/client/types.ts';
 import { CHAOS_KINDS } from '../../src/features/chaos/kinds/kinds.ts';
 import type { Transition } from '../../src/features/volumes/kinds/transitions.ts';
-import { hasCode } from '../../src/lib/errors.ts';
 import type { Pod } from '../../src/resources/generated/kinds.ts';
 import { type Call, WORKER_CALL } from '../../src/workers/protocol.ts';
 import { installVolumeDefinition } from '../agents/cluster/volume-definitions/install.ts';
@@ -188,7 +187,7 @@ t.test(
   },
 );
 
-t.test('calls: a malformed call is answered with 400, and has no effect', async (t) => {
+t.test('calls: a malformed call is refused, and has no effect', async (t) => {
   const { world, uplink, own } = await setUp(t);
   const call = (method: string, ...args: unknown[]) => ({
     method,
@@ -196,12 +195,14 @@ t.test('calls: a malformed call is answered with 400, and has no effect', async 
     text: JSON.stringify(args),
   });
   const patch = merge({ status: { message: 'x' } });
-  const malformed = [
+  const misshapen = [
     null,
     call('bind', OWN, 'w'),
     { ...call('get', 'Node', W, {}), manager: '' },
-    { ...call('get'), text: '[' },
     { ...call('get'), text: [JSON.stringify(['Node', W, {}])] },
+  ];
+  const withBadArguments = [
+    { ...call('get'), text: '[' },
     call('get', 'Node', { ...W, kind: {} }, {}),
     call('get', 'Pod', { namespace: 'a/b', name: 'c' }, {}),
     call('create', 'Event', {}),
@@ -213,13 +214,11 @@ t.test('calls: a malformed call is answered with 400, and has no effect', async 
     call('requestToken', OWN, { ...tokenFor(own), secret: { name: 'own', uid: '' } }),
   ];
   const before = world.store.revision();
-  for (const body of malformed) {
-    const asked = uplink.request(WORKER_CALL, { body: body as Call }).then(
-      (answer) => 'status' in answer && answer.status.code === 400,
-      (error: unknown) => hasCode(error, 'message-invalid'),
-    );
-    t.ok(await world.finish(asked), JSON.stringify(body));
-  }
+  const send = (body: unknown) => world.finish(uplink.request(WORKER_CALL, { body: body as Call }));
+  for (const body of misshapen)
+    await t.rejects(send(body), { code: 'message-invalid' }, JSON.stringify(body));
+  for (const body of withBadArguments)
+    t.match(await send(body), { status: { code: 400 } }, JSON.stringify(body));
   t.equal(world.store.revision(), before);
 });
 

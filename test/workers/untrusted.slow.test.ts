@@ -110,8 +110,9 @@ t.test('untrusted: every other method is refused', async (t) => {
   const served = [];
   for (const name of closed) {
     const outcome = await own.request(mesh.self, name, {}, within).then(String, messageOf);
-    const refusals = [`${name} is not open to workers`, `the peer does not serve ${name}`];
-    if (!refusals.includes(outcome)) served.push(`${name}: ${outcome}`);
+    const isUnknown = !registered.has(name) && outcome === `the peer does not serve ${name}`;
+    if (!isUnknown && outcome !== `${name} is not open to workers`)
+      served.push(`${name}: ${outcome}`);
   }
   t.strictSame([served, closedOnesReached()], [[], []], `${closed.length} names`);
 });

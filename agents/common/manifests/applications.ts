@@ -9,9 +9,12 @@ import type { ManifestObject } from './documents.ts';
 
 /** A manifest, and where it was found. */
 export type Located = ManifestObject & {
-  /** The folder of a commit that would be a Bundle of its own. */
+  /**
+   * Set for a manifest from a git repository: the folder of the commit that is read as one unit,
+   * such as a chart, a kustomization or a folder of plain manifests (see read/survey.ts).
+   */
   readonly folder?: string;
-  /** The path of the manifest's file within its Bundle or folder. */
+  /** The path of the manifest's file within `folder`, or else within its source. */
   readonly file?: string;
 };
 

@@ -9,8 +9,7 @@ import type { PodPath } from '../../../src/contracts/pod-paths.ts';
 import { messageOf } from '../../../src/lib/errors.ts';
 import { familyOf } from '../../../src/lib/ip.ts';
 import { FolderWatch } from '../common/folder-watch.ts';
-import type { Members } from '../common/members.ts';
-import { AGENT_MESSAGE } from '../common/members.ts';
+import { AGENT_MESSAGE, type Members } from '../common/members.ts';
 import type { RuleHealth } from '../common/nftables/rule-health.ts';
 import {
   type NodeAgent,

@@ -25,7 +25,7 @@ export function createInbox(mesh: Pick<Mesh, 'serve'>, actors: Pick<ActorSystem,
       // A slash separates the segments of an actor's path.
       const name = method.replaceAll('/', '.');
       const actor = new MessageActor(actors, { name, concurrentMax }, handler);
-      // The mesh checks the role and the size. On a replica it has a thread of its own, so that
+      // The mesh checks the role and the size. On a replica the mesh has a thread of its own, so
       // the requests that it refuses cost the main thread nothing.
       mesh.serve(
         method,

@@ -5,7 +5,7 @@
 
 import { SkeinError } from '../../lib/errors.ts';
 import type { PeerId } from '../../mesh/types.ts';
-import type { ActorRef, ActorSystem, Behaviour } from '../types.ts';
+import type { ActorRef, ActorSystem, Behaviour, ReplyRef } from '../types.ts';
 import { CONCURRENT_MAX } from './message.ts';
 
 /** `signal` fires when the sender cancels the request, loses its link or reaches its deadline. */
@@ -18,12 +18,22 @@ export type MessageActorOptions = {
   readonly concurrentMax?: number | undefined;
 };
 
-type Mail =
-  | { readonly kind: 'request'; readonly answer: () => Promise<void> }
+/** The actor replies as soon as it has called the handler, so the reply holds a promise. */
+type Started<A> = { readonly answer: Promise<A> };
+
+type Mail<A> =
+  | {
+      readonly kind: 'request';
+      readonly handle: () => Promise<A>;
+      readonly signal: AbortSignal;
+      readonly replyTo: ReplyRef<Started<A>>;
+    }
   | { readonly kind: 'bug'; readonly error: unknown };
 
 /** As many requests as the mesh serves for one peer at a time. */
 const MAILBOX_CAPACITY = 8192;
+/** A request leaves the mailbox within a few turns of the event loop, unless the process is stuck. */
+const WAIT_MS_MAX = 60_000;
 
 /**
  * The actor has no state that a restart could repair. It restarts at once and without limit, so
@@ -31,15 +41,19 @@ const MAILBOX_CAPACITY = 8192;
  */
 const SUPERVISION = { restartsMax: Number.POSITIVE_INFINITY, backoffInitialMs: 0, backoffMaxMs: 0 };
 
-const BEHAVIOUR: Behaviour<Mail, undefined> = {
+const behaviour = <A>(): Behaviour<Mail<A>, undefined> => ({
   mailbox: { capacity: MAILBOX_CAPACITY },
   init: () => undefined,
   receive(_state, mail, { self }) {
     if (mail.kind === 'bug') throw mail.error;
-    mail.answer().catch((error: unknown) => self.tell({ kind: 'bug', error }));
+    const answer = mail.handle();
+    answer.catch((error: unknown) => {
+      if (!isOperational(error) && !mail.signal.aborted) self.tell({ kind: 'bug', error });
+    });
+    mail.replyTo.tell({ answer });
     return undefined;
   },
-};
+});
 
 /** Spawns its actor at the first request, so that a message that nobody sends costs little. */
 export class MessageActor<B, A> {
@@ -48,7 +62,7 @@ export class MessageActor<B, A> {
   readonly #handler: Handler<B, A>;
   /** The number of unanswered requests, for each sender that has any. */
   readonly #unanswered = new Map<PeerId, number>();
-  #actor: ActorRef<Mail> | undefined;
+  #actor: ActorRef<Mail<A>> | undefined;
 
   constructor(
     actors: Pick<ActorSystem, 'spawn'>,
@@ -82,22 +96,18 @@ export class MessageActor<B, A> {
     }
   }
 
-  #deliver(body: B, from: PeerId, signal: AbortSignal): Promise<A> {
+  async #deliver(body: B, from: PeerId, signal: AbortSignal): Promise<A> {
     const { name } = this.#options;
-    const { promise, resolve, reject } = Promise.withResolvers<A>();
-    const answer = async () => {
-      try {
-        resolve(await this.#handler(body, from, signal));
-      } catch (error) {
-        reject(error);
-        if (!isOperational(error) && !signal.aborted) throw error;
-      }
-    };
-    this.#actor ??= this.#actors.spawn(BEHAVIOUR, { name, supervision: SUPERVISION });
-    const outcome = this.#actor.tell({ kind: 'request', answer });
-    if (outcome === 'dead') throw new SkeinError('actor-stopped', 'the node is stopping');
-    if (outcome !== 'rejected') return promise;
-    throw new SkeinError('mailbox-full', `too many requests wait for ${name}`, { retryable: true });
+    const handle = async () => this.#handler(body, from, signal);
+    this.#actor ??= this.#actors.spawn(behaviour<A>(), { name, supervision: SUPERVISION });
+    const started = await this.#actor.ask<Started<A>>(
+      (replyTo) => ({ kind: 'request', handle, signal, replyTo }),
+      { deadlineMs: WAIT_MS_MAX },
+    );
+    if (started.kind === 'answered') return started.value.answer;
+    if (started.reason === 'dead') throw new SkeinError('actor-stopped', 'the node is stopping');
+    const code = started.reason === 'rejected' ? 'mailbox-full' : 'deadline-exceeded';
+    throw new SkeinError(code, `too many requests wait for ${name}`, { retryable: true });
   }
 }
 

@@ -1,6 +1,6 @@
 /**
- * Serves the data of a kubelet's endpoints beyond CPU and memory usage: every node answers for
- * itself, over the mesh.
+ * The data behind the kubelet's endpoints for statistics, metrics, configuration and host logs. Each
+ * node answers for itself, over the mesh. cluster-usage.ts does the same for CPU and memory usage.
  */
 
 import { totalmem } from 'node:os';

@@ -1,7 +1,7 @@
 /**
- * Validates the arguments of a worker's call. The in-process client trusts its callers' types and copies their
- * options into the request, so this check must reject everything that the HTTPS API would not
- * decode. Pure.
+ * Validates the arguments of a worker's call. The in-process client trusts its callers' types and
+ * copies their options into the request, so this check must reject everything that the HTTPS API
+ * would not decode. Pure.
  */
 
 import * as v from 'valibot';

@@ -158,3 +158,27 @@ t.test('orders: only a well-formed one of a replica reaches its actor', async (t
     );
   }
 });
+
+t.test('orders: the same holds for the methods of release 0.4.0', async (t) => {
+  const { replica: _oldLeader, send, ...node } = await startScene(t);
+  const receiver = new OrderReceiver({ ...node, isReplica: () => true }, 'node');
+  for (const order of orders) {
+    const { actor, bytesMax, formerly } = order;
+    if (formerly === undefined) continue;
+    const handled: unknown[] = [];
+    receiver.serve(order, async (body) => void handled.push(body));
+    const withTerm = (body: unknown) =>
+      formerly.hasTerm && isRecord(body) && !(body instanceof Uint8Array)
+        ? { ...body, term: 1 }
+        : body;
+    await t.test(formerly.method, (t) =>
+      tryEveryWay(t, {
+        senders: ['replica'],
+        body: ORDERS[actor],
+        bytesMax,
+        handled,
+        send: (role, body) => send(role, formerly.method, withTerm(body)),
+      }),
+    );
+  }
+});

@@ -3,6 +3,7 @@ import t, { type Test } from 'tap';
 import * as v from 'valibot';
 import { createInbox } from '../../../src/actors/messages/inbox.ts';
 import { askPeer, declareMessage } from '../../../src/actors/messages/message.ts';
+import { MessageActor } from '../../../src/actors/messages/message-actor.ts';
 import { createActorSystem } from '../../../src/actors/system.ts';
 import { SkeinError } from '../../../src/lib/errors.ts';
 import { silentLogger as logger } from '../../../src/lib/logger.ts';
@@ -109,3 +110,11 @@ for (const wasSpawned of [false, true]) {
     await t.rejects(greet('late'), { code: 'actor-stopped' });
   });
 }
+
+t.test('inbox: a request that is still in the mailbox at the stop is refused', async (t) => {
+  const actors = createActorSystem({ clock, logger, random: seededRandom(1) }, { node: 'r' });
+  const actor = new MessageActor(actors, { name: 'queued' }, () => 'answered');
+  const refused = t.rejects(actor.ask(null, 'a', AbortSignal.any([])), { code: 'actor-stopped' });
+  await actors.shutdown();
+  await refused;
+});

@@ -61,6 +61,10 @@ export function restoreRoutes({ core, config, client }: NodeHost): ControlRoutes
     'GET /restores/': (_body, path) => client.get(kind, keyIn(path)),
     'DELETE /restores/': (_body, path) => client.delete(kind, keyIn(path)).then(() => ({})),
     'POST /restorable-runs': async (spec) => {
+      if (!v.is(LIST_RUNS.body, spec)) {
+        const text = 'give schedule as a name, or repository with url and secretRef';
+        throw new SkeinError('config-invalid', text);
+      }
       const { node = config.nodeName } = await repositoryOf(client, spec);
       const peer = peerOfNode(core.store, node);
       return { runs: await askPeer(core.mesh, LIST_RUNS, { peer, body: spec }) };

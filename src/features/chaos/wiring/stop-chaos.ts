@@ -25,7 +25,7 @@ import type { ChaosStopReport, EndedFault, StoppedObject } from '../protocol/cha
 
 export type StopComponents = {
   readonly nodes: () => readonly { readonly node: string; readonly peer: string }[];
-  /** Ends the faults of a node, and resolves with its answer, which is not validated yet. */
+  /** Ends the faults of a node, and resolves with those faults. */
   readonly endFaultsOf: (peer: string) => Promise<readonly EndedFault[]>;
   readonly client: Client;
   readonly clock: Clock;

@@ -16,6 +16,7 @@ import {
 } from './kept-files.ts';
 import type { Weighed } from './retention.ts';
 
+/** One run of a container, from its start to its end. Its log is kept as one or more files. */
 type Run = { readonly namespace: string; readonly id: string };
 
 export type LedgerFile = Run &
