@@ -76,8 +76,7 @@ export async function readDebControl(path: string): Promise<string> {
   archive.end(await decompress(await readBytes(path, start, bytes)));
   for await (const entry of archive) {
     const chunks = (await Array.fromAsync(entry)) as Buffer[];
-    if (entry.header.name.replace('../../../lib/', '') === 'control')
-      return Buffer.concat(chunks).toString();
+    if (entry.header.name.replace('./', '') === 'control') return Buffer.concat(chunks).toString();
   }
   return '';
 }

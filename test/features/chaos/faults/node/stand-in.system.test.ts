@@ -181,7 +181,7 @@ t.test('stand-in: a reset of the node does not start the killed process', async 
   t.ok(runsIn(directory));
   await inject('kill');
   await counted(lease, 'processesKilled');
-  await removeFaults(join(lease.directory, '../../../..'));
+  await removeFaults(join(lease.directory, '../..'));
   t.notOk(runsIn(directory));
 });
 
