@@ -30,7 +30,7 @@ export type Surfaces = ReadonlyMap<string, Entry>;
 const SURFACE_FILE = 'public.json';
 const OFFERS = v.pipe(v.string(), v.nonEmpty('say what the entry offers'));
 const SURFACE = v.record(
-  v.string(),
+  v.pipe(v.string(), v.excludes('..', 'list only files of this folder')),
   v.union([OFFERS, v.strictObject({ offers: OFFERS, only: v.array(v.string()) })]),
 );
 
@@ -101,5 +101,6 @@ function entryFor(surfaces: Surfaces, target: string): Entry | undefined {
 /** The exports that a statement names; undefined for `import()`, `import * as` and `export *`. */
 function namesIn(statement: string): string[] | undefined {
   const list = /^\s*(?:import|export)(?: type)? \{([^}]*)\}/.exec(statement)?.[1];
-  return list?.split(',').flatMap((item) => /^\s*(?:type )?([\w$]+)/.exec(item)?.[1] ?? []);
+  const items = list?.replace(/\/\*.*?\*\/|\/\/[^\n]*/gs, '').split(',');
+  return items?.flatMap((item) => /^\s*(?:type )?([\w$]+)/.exec(item)?.[1] ?? []);
 }

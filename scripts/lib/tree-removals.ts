@@ -8,7 +8,7 @@ const WITHOUT_NODE = 'a shell does it, also after this process has been killed';
 const OWN_REMOVALS: Readonly<Record<string, string>> = {
   'src/cli/api/proxy.ts': WITHOUT_NODE,
   'src/faults/lease-script.ts': WITHOUT_NODE,
-  'src/faults/pods/stress.ts': WITHOUT_NODE,
+  'src/features/chaos/faults/pods/stress.ts': WITHOUT_NODE,
   'src/features/backups/node/backups/file-commands.ts':
     'removes paths that a pod has chosen, in a private mount that follows no link',
   'src/features/backups/node/common/fill-volume.ts':

@@ -74,7 +74,7 @@ export type ReplicaFrame =
   | { readonly kind: 'changes'; readonly changes: readonly Change[]; readonly last: boolean };
 
 /** The methods of `Client` that a worker may call. */
-export const CALLS = [
+const CALLS = [
   'get',
   'list',
   'create',

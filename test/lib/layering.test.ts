@@ -230,6 +230,7 @@ t.test('layering: a feature imports only the public surface of a core folder', a
     [`import { a } from ${membership('library/deep/a.ts')};`, 'not in src/membership/public.json'],
     ["import { a } from '../../../agents/node/dns/a.ts';", 'not in agents/node/public.json'],
     [`import { read, write } from ${membership('members.ts')};`, 'of this file, not write'],
+    [`import { read, /* new */ write } from ${membership('members.ts')};`, 'not write'],
     [`export { write as read } from ${membership('members.ts')};`, 'of this file, not write'],
     [`import * as members from ${membership('members.ts')};`, 'import by name'],
     [`await import(${membership('members.ts')});`, 'import by name'],

@@ -1,6 +1,6 @@
 /**
- * What the controllers of features use of the deployment engine. A replica loads all of these files
- * anyway. Commands and declarations of kinds must import only types from here.
+ * What the controllers of features use of the deployment engine. This file loads the whole engine, so
+ * import values from here only in a controller that is loaded on demand.
  */
 
 export type { Located } from './applications.ts';
