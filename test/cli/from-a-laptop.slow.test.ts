@@ -40,6 +40,14 @@ await t.test('laptop: the commands that list answer in JSON', async (t) => {
   t.match(await json('actors'), { children: Array });
 });
 
+await t.test('laptop: upgrade --check exits with 2 if it cannot check', async (t) => {
+  t.match(await skein('upgrade --check'), { code: 0, stdout: /No machine runs an older release/ });
+  t.match(await skein('upgrade --check', 'guest'), { code: 2, stderr: /cannot list/ });
+  t.match(await skein('upgrade --check --undo'), { code: 2, stderr: /cannot be used with/ });
+  t.match(await skein('upgrade --check new.deb'), { code: 2, stderr: /takes no package/ });
+  t.match(await skein('upgrade --undo -o json'), { code: 1, stderr: /needs --check/ });
+});
+
 await t.test('laptop: an administrator makes changes, and a reader only lists', async (t) => {
   const list = () => skein('image list', 'guest');
   t.match(await list(), { code: 1, stderr: /"guest" cannot list resource "nodes"/ });

@@ -25,7 +25,7 @@ const WITHOUT_JSON = {
     lab hollow cut, lab hollow heal, lab hollow kill, lab hollow start, lab isolate, lab kill,
     lab load-image, lab mtu, lab pause, lab readdress, lab resume, lab stall, lab start, lab stop,
     lab up, network add-family, network add-range, remove, reset, rotate, sandbox kill,
-    sandbox start, token revoke, token rotate-key, uninstall, upgrade, upgrade keys add,
+    sandbox start, token revoke, token rotate-key, uninstall, upgrade keys add,
     upgrade keys remove, volume undelete, witness add, witness leave, witness trust`,
 };
 

@@ -6,6 +6,7 @@
 import { readFile } from 'node:fs/promises';
 import type { Test } from 'tap';
 import type { BackupRun } from '../../../src/features/backups/kinds/backup-run.ts';
+import type { Report } from '../../../src/features/maintenance/cli/check/report.ts';
 import { VERSION } from '../../../src/lib/version.ts';
 import { sftpRepository } from '../../support/repositories.ts';
 import { advisedSetting, listedGroups } from '../api/discovery.ts';
@@ -15,6 +16,7 @@ import type { VolumeLab } from '../replicated-volumes/volume-lab.ts';
 import { Writer } from '../replicated-volumes/writer.ts';
 import {
   backUp,
+  DEADLINE_MS,
   foundAtStart,
   reporter,
   SIZED_CLASS,
@@ -22,6 +24,7 @@ import {
   writeFiles,
 } from '../restore/support.ts';
 import { TestCluster, waitFor } from '../support/cluster.ts';
+import { SKEIN } from '../support/program.ts';
 import { installRelease, LAST_RELEASE, type ReleaseName } from '../support/releases.ts';
 import { MixedCluster } from './mixed-cluster.ts';
 
@@ -74,6 +77,7 @@ async function upgrade(t: Test, lab: VolumeLab, takeOver: TakeOver): Promise<voi
   const before = await containers();
   const notice = await shop.noticeName();
   t.strictSame(await shop.versions(), [old.version], 'all machines run the release');
+  await checkNotes(t, lab, takeOver.release);
   for (const host of ['node2', WORKER, 'witness', 'node1']) {
     await shop.upgrade(host);
     if (host === 'node2') await takeOver.checkMixedNodes(t, lab, host);
@@ -97,6 +101,23 @@ async function upgrade(t: Test, lab: VolumeLab, takeOver: TakeOver): Promise<voi
   ]);
   await checkData(t, lab, { namespace: 'restored', trees });
   await checkMetrics(t, lab);
+}
+
+/** Runs the new program's `skein upgrade --check` on a replica, while all machines are old. */
+async function checkNotes(t: Test, lab: VolumeLab, release: ReleaseName): Promise<void> {
+  const role = ['--verb=update', '--resource=resourceclaims.resource.k8s.io/status'];
+  await lab.kubectl('create', 'clusterrole', 'device-driver', ...role);
+  const command = [SKEIN, 'upgrade', '--check', '-o', 'json'];
+  const leader = await lab.cluster.leader();
+  const { code, stdout, stderr } = await lab.cluster.tryOnHost(leader, command, DEADLINE_MS);
+  t.equal(code, 1, `the check is complete, and a note applies ${stderr}`);
+  const { machines, applies, byHand } = JSON.parse(stdout) as Report;
+  t.strictSame([...new Set(machines.map((one) => one.release))], [release]);
+  const foundBy = (id: string) => applies.find((one) => one.id === id)?.found;
+  t.strictSame(foundBy('claim-permissions'), ['ClusterRole device-driver']);
+  t.equal(foundBy('volume-fault') !== undefined, release === '0.4.0', 'the volume fault of 0.4.0');
+  const manual = byHand.map(({ id }) => id);
+  t.ok(manual.includes('witness-unit') && manual.includes('fleet-050'), 'the witness and the hub');
 }
 
 /** The proxy has metrics only while it runs, so this creates an Ingress. */

@@ -7,12 +7,17 @@ import { DEFAULT_SECONDS } from '../kinds/phases.ts';
 import type { UpgradeFlags } from './run-upgrade.ts';
 
 type OutputFlags = { readonly output: string };
+type CheckFlags = { readonly check?: true };
 
 const SETTINGS = ['soak', 'stable', 'healthTimeout', 'allowDowngrade'];
 const HELP = `
 Give one package for each architecture of the nodes, signed with a key of "skein upgrade keys".
 Debian packages are for amd64 and arm64, and rpms for x86_64 and aarch64.
-The cluster goes on if this command ends. It exits with 1 if the upgrade fails or needs a person.`;
+The cluster goes on if this command ends. It exits with 1 if the upgrade fails or needs a person.
+
+Run --check with the program of the new release, before you install that release. It needs kubectl.
+Exit code of --check: 0 it found nothing, 1 a note applies, 2 it could not read everything or failed.`;
+const CHECK_EXIT_CODES = { clear: 0, applies: 1, incomplete: 2 };
 
 /** Adds the commands to `program`. */
 export function addMaintenanceCommands(program: Command): void {
@@ -35,7 +40,7 @@ function addUpgradeCommands(program: Command): void {
     new Option(`--${name} <duration>`, about).argParser(seconds);
   const action = (name: string, about: string) =>
     new Option(`--${name}`, about).conflicts(
-      [...SETTINGS, 'undo', 'finish', 'cancel'].filter((other) => other !== name),
+      [...SETTINGS, 'undo', 'finish', 'cancel', 'check'].filter((other) => other !== name),
     );
   const about =
     'install a signed Debian package or rpm on all nodes, one at a time; a node that does not come back healthy rolls back to its old version';
@@ -65,10 +70,20 @@ function addUpgradeCommands(program: Command): void {
     )
     .addOption(action('cancel', 'give up an upgrade that has not changed a node yet'))
     .option('--no-wait', 'return as soon as the cluster has the request')
+    .addOption(
+      action(
+        'check',
+        "change nothing, and print the release notes that apply to an upgrade of this cluster to this program's release",
+      ).conflicts('wait'),
+    )
+    .addOption(checkOutputOption())
     .addHelpText('after', HELP)
-    .action(async (paths: string[], flags: UpgradeFlags, command: Command) =>
-      (await import('./run-upgrade.ts')).runUpgrade(nodeToChange(command), paths, flags),
-    );
+    .action(async (paths: string[], flags: UpgradeFlags & CheckFlags, command: Command) => {
+      if (flags.check) return check(paths, command);
+      if (command.getOptionValueSource('output') === 'cli')
+        command.error('error: --output needs --check');
+      return (await import('./run-upgrade.ts')).runUpgrade(nodeToChange(command), paths, flags);
+    });
   upgrade.hook('preSubcommand', () => {
     const given = upgrade.options.find(
       (one) => upgrade.getOptionValueSource(one.attributeName()) === 'cli',
@@ -100,4 +115,24 @@ function addUpgradeCommands(program: Command): void {
   ).action(async (key: string, _flags, command: Command) =>
     (await load()).removeKey(key, nodeToChange(command)),
   );
+  // Commander exits with 1 for a wrong flag, but with --check 1 means "a note applies". Set this
+  // last, because subcommands that are added afterwards would inherit it.
+  upgrade.exitOverride(({ exitCode }) => {
+    if (exitCode !== 0 && upgrade.opts<CheckFlags>().check)
+      process.exit(CHECK_EXIT_CODES.incomplete);
+  });
+}
+
+function checkOutputOption(): Option {
+  const option = outputOption();
+  option.description = `with --check: ${option.description}`;
+  return option;
+}
+
+async function check(paths: readonly string[], command: Command): Promise<void> {
+  if (paths.length > 0)
+    command.error('error: --check takes no package; unpack the package, and run its own program');
+  process.exitCode = CHECK_EXIT_CODES.incomplete;
+  const { runCheck } = await import('./check/run-check.ts');
+  process.exitCode = CHECK_EXIT_CODES[await runCheck(command)];
 }

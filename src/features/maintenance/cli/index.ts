@@ -9,6 +9,7 @@ const HELP: HelpTable = {
     summary: 'install a release on all nodes, one at a time',
     group: GROUPS.cluster,
     examples: {
+      "With the new release's program, see which release notes apply": 'sudo skein upgrade --check',
       'On a replica, install a signed package': 'sudo skein upgrade skein_amd64.deb',
       'Return to the versions from before': 'skein upgrade --undo',
     },
