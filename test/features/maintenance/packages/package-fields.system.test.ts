@@ -1,7 +1,7 @@
 import { chmod } from 'node:fs/promises';
 import t from 'tap';
 import { readPackageFields } from '../../../../src/features/maintenance/packages/package-fields.ts';
-import { runCommand } from '../../../../src/lib/run-command.ts';
+import { runCommand } from '../../../../src/lib/linux/command.ts';
 import { testdir } from '../../../support/testdir.ts';
 
 const CONTROL = `Package: skein
