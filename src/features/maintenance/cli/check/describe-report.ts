@@ -1,6 +1,6 @@
 /** The text of `skein upgrade --check`. Pure. */
 
-import { escapeControls } from '../../../../cli/describe-why.ts';
+import { escapeControls } from '../../../../cli/output.ts';
 import type { Machine } from './releases.ts';
 import type { Finding, ManualCheck, Report } from './report.ts';
 
