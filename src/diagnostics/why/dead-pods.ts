@@ -123,7 +123,7 @@ function explainGone(
   ];
   const title = titleOf(subject);
   if (quote === undefined) {
-    const cause = `${title} does not exist, and not every node says whether it ever ran`;
+    const cause = `${title} does not exist. It may have run earlier, but the logs of some nodes could not be searched for it`;
     return { subject, severity: 'unknown', reason: 'NodeSilent', cause, evidence, remedies: [] };
   }
   const lastWords = tellingLine(quote.lines.join('\n'));

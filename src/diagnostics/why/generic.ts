@@ -50,7 +50,7 @@ export function heldByFinalizers(object: KubeObject, world: World): Finding | un
     evidence: [{ text: 'the deletion became due', time: deletionTimestamp ?? '' }],
     remedies: [
       {
-        text: 'Start the controller that owns the finalizer. If it is gone for good, skip its cleanup',
+        text: 'Start the controller that owns the finalizer. If that controller is gone for good, remove the finalizers, which skips their cleanup',
         ...patching(refOf(object), { metadata: { finalizers: null } }),
       },
     ],

@@ -44,7 +44,7 @@ export function explainLeader(
   const isCurrent = last?.subject.name === subject.name;
   const cause = isCurrent
     ? last.text
-    : `${subject.name} leads in term ${status.term}; the journal no longer holds its election`;
+    : `${subject.name} leads in term ${status.term} (the number of its election); why it was elected is no longer on record`;
   if (recent.length < UNSTABLE.elections)
     return { subject, severity: 'ok', reason: 'Elected', cause, evidence, remedies: [] };
   return { subject, evidence, ...unstable(recent.length, cause) };
@@ -81,6 +81,11 @@ function unstable(count: number, last: string): Verdict {
     severity: 'warning',
     reason: 'FrequentElections',
     cause: `The leader changed ${count} times in ${UNSTABLE.windowMs / 60_000} minutes; last, ${last}`,
-    remedies: [{ text: 'Look for voters with a slow disk, CPU or network', command: STATUS }],
+    remedies: [
+      {
+        text: 'Look for a slow disk, CPU or network among the voters (the members that elect the leader)',
+        command: STATUS,
+      },
+    ],
   };
 }

@@ -75,7 +75,7 @@ export const manifestExplainer: Explainer<KubeObject & Partial<Manifest>> = {
         evidence,
       });
     }
-    const text = `Fix that on ${node}, where the file is in the manifests folder, and check`;
+    const text = `Correct the file in the manifests folder of ${node}, and then check its state`;
     return diagnose(manifest, {
       severity: 'error',
       reason: 'ManifestFailed',

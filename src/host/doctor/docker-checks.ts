@@ -56,7 +56,7 @@ async function checkDaemon(socket: string): Promise<Finding[]> {
   const findings = [...checkSettings(info)];
   if (askStore && !findings.some(({ level }) => level === 'error')) {
     await askStore(signal).catch((error: unknown) => {
-      const problem = `Docker's containerd cannot be asked, so peers get no images from this node and the wrong disk may be measured: ${messageOf(error)}`;
+      const problem = `Docker's containerd cannot be asked, so other nodes cannot copy images from this node, and the wrong disk may be measured: ${messageOf(error)}`;
       findings.push(warning(problem, "put containerd's ctr on the PATH"));
     });
   }

@@ -77,7 +77,12 @@ export async function diagnose(
       diagnoses.push({ check: 'settings', ...fromMessage('warning', text, 'remove it') });
     }
   } catch (error) {
-    return [{ check: 'settings', ...failure(messageOf(error), 'correct it: skein up --help') }];
+    return [
+      {
+        check: 'settings',
+        ...failure(messageOf(error), 'correct the setting (skein up --help lists all settings)'),
+      },
+    ];
   }
   for (const [check, run] of Object.entries(await checksFor(config, (await settings).given))) {
     const findings = await run().catch((error: unknown) => [

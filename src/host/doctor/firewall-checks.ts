@@ -80,7 +80,7 @@ export async function checkFirewall(site: FirewallSite): Promise<Finding[]> {
   );
   return orElse(
     findings,
-    'no rule of another firewall closes the ways of nodes, pods or Ingresses',
+    'no rule of another firewall blocks the traffic of nodes, pods or Ingresses',
   );
 }
 

@@ -122,6 +122,7 @@ function describeLack(names: readonly string[], feature: string): string {
 }
 
 function remedyFor(names: readonly string[]): string {
-  if (names.some(isOption)) return "boot a kernel that is built with it, such as Debian's";
-  return `modprobe -a ${names.join(' ')}; if that fails, look for it in /etc/modprobe.d, install the kernel's extra modules (linux-modules-extra, kernel-modules-extra), or reboot after a kernel update`;
+  if (names.some(isOption))
+    return "boot a kernel that is built with these features, such as Debian's";
+  return `modprobe -a ${names.join(' ')}; if that fails, look for a line that blocks the module in /etc/modprobe.d, install the kernel's extra modules (linux-modules-extra, kernel-modules-extra), or reboot after a kernel update`;
 }

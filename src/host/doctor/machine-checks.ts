@@ -121,7 +121,10 @@ export function evaluateDisk(facts: DiskFacts, reserveMib: number): Finding[] {
         : freeMib < totalMib * FREE_SHARE_MIN && warning(`${free}: pods may be evicted`, makeRoom),
       isMemory && warning(`${path} is in memory, and lost at a reboot`, 'put --data-dir on a disk'),
       syncMs > SYNC_MS_MAX &&
-        warning(`${sync}, and every write to the API waits for one`, 'put --data-dir on an SSD'),
+        warning(
+          `${sync}, and every write to the API has to wait that long`,
+          'put --data-dir on an SSD',
+        ),
     ],
     `${free}; ${sync}`,
   );

@@ -40,7 +40,7 @@ export async function checkNetworkManager(): Promise<Finding[]> {
       links.length > 0 &&
         warning(
           `NetworkManager configures ${links.join(', ')}, and may take them down`,
-          `reboot: a starting node writes ${NETWORK_MANAGER_DROP_IN}, which holds for the links made after it`,
+          `reboot: a starting node writes ${NETWORK_MANAGER_DROP_IN}, but NetworkManager applies that file only to links that are created later`,
         ),
     ],
     "NetworkManager configures none of the node's links",

@@ -68,7 +68,9 @@ async function tryBusybox(): Promise<Finding[]> {
   if (missing.length > 0) return lacks(`busybox is built without ${missing.join(', ')}`);
   const path = sandboxBusybox();
   if (isStatic(await readFile(path))) return [];
-  return lacks(`${path} needs shared libraries, so the sandbox of no pod can start`);
+  return lacks(
+    `${path} needs shared libraries, so no pod's sandbox (its pause container) can start`,
+  );
 }
 
 /** Runs a CNI plugin with the operation VERSION, and checks that it supports our version. */
@@ -84,7 +86,7 @@ async function tryPlugin(type: string, directories: readonly string[]): Promise<
     trial.kind === 'failed'
       ? `does not run: ${trial.complaint}`
       : `does not support version ${BUILT_IN_VERSION} of CNI`;
-  const remedy = `remove it, and: ${installCommand(['containernetworking-plugins'])}`;
+  const remedy = `remove that file, and install the plugins with: ${installCommand(['containernetworking-plugins'])}`;
   return [failure(`the CNI plugin ${path} ${problem}`, remedy)];
 }
 

@@ -86,7 +86,10 @@ export function evaluateRunningProxy(config: ProxyConfig, running: ProxyReport):
       : []),
   ];
   return changed.map((key) =>
-    warning(`the running node has another ${flagOf(key)}, and is tried with that`, 'restart Skein'),
+    warning(
+      `the running node has another ${flagOf(key)} than the settings, and these checks use the running node's value`,
+      'restart Skein',
+    ),
   );
 }
 

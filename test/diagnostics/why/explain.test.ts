@@ -61,7 +61,10 @@ t.test(
     const ask = () => scene.explain(inDefault('Secret', 'tls'));
     t.match(ask(), { severity: 'ok', cause: /no Ingress, Gateway or pod uses it/ });
     scene.mayRead = ({ kind }) => kind === 'Secret';
-    t.match(ask(), { severity: 'warning', cause: /you may not read all that could use it/ });
+    t.match(ask(), {
+      severity: 'warning',
+      cause: /you may not read all the Ingresses and pods that could use it/,
+    });
   },
 );
 

@@ -68,7 +68,12 @@ function* evaluate(autoscaler: Autoscaler, world: World): Steps<Finding> {
       severity: 'error',
       reason: 'AmbiguousSelector',
       cause: `${title} does not scale: ${active.message}`,
-      remedies: [{ text: 'Keep one autoscaler, with the metrics of all of them', command }],
+      remedies: [
+        {
+          text: 'Several autoscalers select the same pods. Move all their metrics into one autoscaler, and delete the others',
+          command,
+        },
+      ],
     };
   }
   if (active?.status === 'False') return yield* withoutMetrics(autoscaler, active, world);

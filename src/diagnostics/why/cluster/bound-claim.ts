@@ -96,7 +96,10 @@ function* evaluateNode(of: Binding): Steps<Finding> {
     const cause = `${bound}, whose ${host ? `node ${host} is no longer` : 'nodeAffinity matches no node'} in the cluster`;
     const remedies = [
       { text: `Let the machine join again ${host ? `as ${host}` : 'with its name and labels'}` },
-      { text: 'Or give up its data', command: kubectl('delete', refOf(claim)) },
+      {
+        text: 'Or delete the claim, and give up its data',
+        command: kubectl('delete', refOf(claim)),
+      },
     ];
     return { severity: 'error', reason: 'VolumeNodeGone', cause, remedies };
   }
@@ -169,7 +172,10 @@ function* adviseOn(
   claim: Claim,
   world: World,
 ): Steps<Pick<Finding, 'reason' | 'remedies'>> {
-  const giveUp = { text: 'Or give up its data', command: kubectl('delete', refOf(claim)) };
+  const giveUp = {
+    text: 'Or delete the claim, and give up its data',
+    command: kubectl('delete', refOf(claim)),
+  };
   if (reason === 'VolumeDataMissing') {
     const mount = {
       text: 'On that node, mount the disk or put the data back',
@@ -181,10 +187,13 @@ function* adviseOn(
     };
     return { reason, remedies: [mount, restore, giveUp] };
   }
-  const kernel = { text: "On that node, read the kernel's reason", command: 'journalctl -k -n 50' };
+  const kernel = {
+    text: "On that node, look for disk errors in the kernel's log",
+    command: 'journalctl -k -n 50',
+  };
   if (reason === 'VolumeDiskFailed') {
     const reboot = {
-      text: 'Reboot it, to check and mount the disk anew',
+      text: 'Reboot that node, so that the disk is checked and mounted again',
       command: 'systemctl reboot',
     };
     return { reason, remedies: [kernel, reboot] };

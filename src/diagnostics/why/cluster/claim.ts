@@ -120,13 +120,13 @@ function* evaluateDeleted(claim: Claim, world: World): Steps<Finding> {
     cause: `${titleOf(claim)} cannot be deleted while pod ${listOf(users.map(keyOf))} uses it`,
     remedies: [
       {
-        text: 'The deletion cannot be cancelled, so copy what you need. Then delete the pod; the claim follows with its data, unless its volume is retained',
+        text: 'The deletion cannot be cancelled, so copy what you need. Then delete the pod. That deletes the claim too, with its data unless the volume is retained',
         command: kubectl('delete', refOf(user)),
       },
       ...(isKept
         ? [
             {
-              text: 'If that was a mistake, then bring the data back while it is kept',
+              text: 'If the deletion was a mistake, bring the data back afterwards, while Skein still keeps the deleted volume',
               command: shell('skein', 'volume', 'undelete', name, '--replace'),
             },
           ]
@@ -160,7 +160,10 @@ function evaluateRequested(claim: Claim, name: string, world: World): Finding {
     reason: 'VolumeMismatch',
     cause: `${titleOf(claim)} cannot have the volume ${name} that it names: ${why}`,
     remedies: [
-      { text: 'Provide that volume, or create the claim anew for another', command: LIST_VOLUMES },
+      {
+        text: 'Provide that volume, or create the claim again with another spec.volumeName',
+        command: LIST_VOLUMES,
+      },
     ],
   };
 }

@@ -68,7 +68,7 @@ export function* explainTooFewNodes(
     yield;
   }
   if (nodes.length - obstacles.length >= COPIES_WANTED) return undefined;
-  const fix = { text: 'Fix that node; there, see all that it lacks', command: 'skein doctor' };
+  const fix = { text: 'Fix that node. To see what it lacks, run there', command: 'skein doctor' };
   const join = { text: 'Let another machine join', command: 'skein token create' };
   return {
     severity: 'error',
@@ -83,7 +83,7 @@ function obstacleOf(node: Node, sizeBytes: number): string | undefined {
   const space = volumeSpaceOf(node);
   if (!isNodeReady(node)) return 'is not ready';
   if (space === undefined) return 'has not reported its room for volumes; it may need an upgrade';
-  if (space.lacks) return `cannot hold one: ${space.lacks}`;
+  if (space.lacks) return `cannot hold a copy: ${space.lacks}`;
   if (node.spec?.unschedulable) return 'is cordoned';
   if (space.freeBytes >= sizeBytes) return undefined;
   return `has room for only ${Math.floor(space.freeBytes / 2 ** 20)} MiB`;

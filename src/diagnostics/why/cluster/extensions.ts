@@ -40,7 +40,7 @@ export const apiServiceExplainer: Explainer<KindMap['APIService']> = {
       cause: `${effect}: ${available.message}`,
     };
     const removal = {
-      text: 'If its server was uninstalled, delete it: it fails discovery and the deletion of namespaces',
+      text: 'If its server was uninstalled, delete the APIService, which breaks API discovery and blocks the deletion of namespaces',
       command: kubectl('delete', refOf(api)),
     };
     const evidence = [conditionEvidence(available), ...(finding.evidence ?? [])];
@@ -77,7 +77,7 @@ export const webhookExplainer: Explainer<Webhooks> = {
       if (finding && !isFault(finding)) unsettled ??= finding;
       if (!finding || !isFault(finding)) continue;
       const removal = {
-        text: 'If its server was uninstalled, delete the configuration; its checks end with it',
+        text: "If the webhook's server was uninstalled, delete the configuration. None of its webhooks checks requests after that",
         command: kubectl('delete', refOf(configuration)),
       };
       return diagnose(configuration, {
@@ -88,10 +88,10 @@ export const webhookExplainer: Explainer<Webhooks> = {
     }
     const remote = webhooks.find(({ clientConfig }) => !clientConfig.service);
     if (remote) {
-      const cause = `Webhook ${remote.name} has a URL, and was not called to check`;
+      const cause = `Webhook ${remote.name} has a URL instead of a Service, and skein why does not call it to see whether it works`;
       return diagnose(configuration, unknown('NotProbed', cause));
     }
-    const cause = `No webhook of ${titleOf(configuration)} has a failing Service; none was called to check`;
+    const cause = `No webhook of ${titleOf(configuration)} has a failing Service; skein why does not call the webhooks themselves`;
     return diagnose(configuration, unsettled ?? fine('NoProblemFound', cause));
   },
 };

@@ -50,7 +50,7 @@ const PARTS: Readonly<Record<NodePart, Advice>> = {
     command: 'ip link',
   },
   presence: {
-    state: 'comes and goes',
+    state: 'keeps disconnecting and returning',
     advice: 'check its cable and its power, and whether Skein keeps crashing',
     command: 'journalctl -u skein -n 50',
   },

@@ -97,7 +97,7 @@ export function explainOrphans(node: Node): Finding | undefined {
     remedies: [
       ...undeletions(named.map((one) => ({ ...one, nodes: [host] }))),
       {
-        text: `Or, on ${host}, forget them; their directories stay until you remove them`,
+        text: `Or, on ${host}, delete the node's records of these volumes; their directories stay until you remove them`,
         command: shell('rm', '--', ...records),
       },
     ],

@@ -251,7 +251,7 @@ function processDown(name: string): Finding {
 function hostDown(node: Node): Finding {
   const { name } = node.metadata;
   const behindNat = isUndialable(node)
-    ? '. It is behind NAT, where only its Skein process can repair its tunnel: if that process is down, its pods may run, but are out of their Services'
+    ? '. It is behind NAT, so only its own Skein process can repair its tunnel to the other nodes. If only that process is down, its pods may still run, but Services send them no traffic'
     : '';
   return {
     severity: 'critical',

@@ -51,7 +51,7 @@ export const secretExplainer: Explainer<Secret> = {
     if (users.length > 0) return diagnose(secret, { ...finding, evidence });
     const { namespace } = secret.metadata;
     if (!mayReadAll(world, 'Ingress', namespace) || !mayReadAll(world, 'Pod', namespace)) {
-      const cause = `${finding.cause}; you may not read all that could use it`;
+      const cause = `${finding.cause}; you may not read all the Ingresses and pods that could use it`;
       return diagnose(secret, { ...finding, severity: 'warning', cause });
     }
     const cause = `${finding.cause}; no Ingress, Gateway or pod uses it`;
@@ -111,7 +111,10 @@ function evaluateCertificate(key: ObjectKey, effect: string, world: World): Find
       reason: 'TlsSecretNotFound',
       cause: `${effect}: its TLS Secret ${key.namespace}/${key.name} does not exist`,
       remedies: [
-        { text: 'Create it, or ask its issuer why it has not', command: createCommand(key) },
+        {
+          text: 'Create the Secret. If a certificate issuer should create it, check that issuer',
+          command: createCommand(key),
+        },
       ],
     };
   }
@@ -144,7 +147,7 @@ export function evaluatePresented(
   return {
     severity: 'error',
     reason: 'CertificateExpired',
-    cause: `${effect}: clients get one that expired on ${timeText(validToDate)}`,
+    cause: `${effect}: clients get a certificate that expired on ${timeText(validToDate)}`,
     remedies: [{ text: 'Ask someone who may write its Secret to replace it' }],
   };
 }

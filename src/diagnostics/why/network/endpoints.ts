@@ -84,7 +84,9 @@ function evaluateSlices(service: Service, world: World): Finding {
   const severity = isNew(world, service) ? 'ok' : 'warning';
   if (isIngressService(service)) {
     const cause = `No node's proxy listens behind ${title}, which exposes Ingresses or Gateways`;
-    const remedies = [{ text: 'On the nodes, see the check "ingress"', command: 'skein status' }];
+    const remedies = [
+      { text: 'On the nodes, read the health check "ingress"', command: 'skein status' },
+    ];
     return { severity, reason: 'NoEndpoints', cause, remedies };
   }
   return {

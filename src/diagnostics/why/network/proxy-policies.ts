@@ -75,7 +75,7 @@ export function* evaluateProxyPolicies(
       : patching(policy, { spec: { ingress: [value] } });
     const where = of.world.mayRead(refTo('Node', undefined, node)) ? ` of node ${node}` : '';
     const text = cidr
-      ? 'Admit the proxy by its address, and with it the clients of node ports there: no selector matches the proxy of a node with --network-policy false or an older release'
+      ? "No selector matches the ingress proxy of a node with --network-policy false or an older release. Admit the proxy by its address, which also admits the clients of that node's node ports"
       : 'Admit the proxy';
     return {
       severity: 'error',

@@ -24,7 +24,7 @@ export function evaluateRefusal(object: KubeObject, world: World): Finding | und
   );
   if (event === undefined) return undefined;
   const minutes = Math.ceil((REFUSAL_REPEAT_MS + PATIENCE_MS) / 60_000);
-  const text = `Correct it; after a remedy elsewhere, such as in DNS, this report stays for up to ${minutes} minutes`;
+  const text = `Correct the object. If you fix the cause elsewhere, such as in DNS, this report stays for up to ${minutes} minutes`;
   return {
     severity: 'error',
     reason: 'NotServed',

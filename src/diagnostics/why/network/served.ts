@@ -123,7 +123,9 @@ export function lostTo(of: Served, place: string, holder: string | undefined): F
     severity: 'error',
     reason: 'Conflict',
     cause: `${of.title} gets no requests for ${place}: ${rival} comes first and takes them all`,
-    remedies: [{ ...correct(of), text: 'Give one of the two another host, path or listener' }],
+    remedies: [
+      { ...correct(of), text: 'Change the host, path or listener in one of the two objects' },
+    ],
   };
 }
 
@@ -229,7 +231,9 @@ export function withRefusal({ world, object, title }: Served, finding: Finding):
     eventsOf(world, object).find((one) => one.reason === 'SyncEntranceFailed') ?? {};
   if (reason === undefined) return finding;
   const remedies = [
-    { text: 'Lift the quota or admission rule that refuses it; it is tried again' },
+    {
+      text: 'Lift the quota or admission rule that refuses that Service. Skein then tries again by itself',
+    },
   ];
   return { severity: 'error', reason, cause: `${title} is not served: ${message}`, remedies };
 }

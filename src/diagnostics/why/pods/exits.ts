@@ -187,9 +187,13 @@ function cannotRun(of: ContainerCase, message: string): Reading {
   const [first, ...rest] = of.spec.command ?? [];
   const remedy =
     first?.includes(' ') && rest.length === 0
-      ? changeContainer(of, 'A command is a list of words; let a shell split this one', {
-          command: ['sh', '-c', first],
-        })
+      ? changeContainer(
+          of,
+          'The field command takes each argument as its own list item. To keep it as one string, run it with sh -c',
+          {
+            command: ['sh', '-c', first],
+          },
+        )
       : changeContainer(of, 'Put a program of the image in place of PROGRAM', {
           command: ['PROGRAM', ...rest],
         });

@@ -79,7 +79,10 @@ export function resources(refused: Refused): Obstacle {
   const containers = [{ name: asking[0]?.name, resources: { requests: { [name]: free } } }];
   const remedies = [
     isSimple ? changeSpec(refused, `Request at most ${free}`, { containers }) : lower,
-    { text: 'Or see which pods hold the rest', command: kubectl('describe', refOf(best.node)) },
+    {
+      text: "Or see which pods have requested the rest of the node's capacity",
+      command: kubectl('describe', refOf(best.node)),
+    },
   ];
   return { reason, text, remedies };
 }
@@ -93,7 +96,7 @@ export function topologySpread(refused: Refused): Obstacle {
   const skews = hard.map(({ topologyKey, maxSkew }) => `maxSkew ${maxSkew} over ${topologyKey}`);
   const text = refused.refusal.reason.includes('missing required label')
     ? `${nodesThat(refused, 'lacks', 'lack')} the label ${listOf(missing)}, over which the pod must be spread`
-    : `${nodesThat(refused, 'has', 'have')} too many of its kind for the spread constraint ${listOf(skews)}`;
+    : `${nodesThat(refused, 'has', 'have')} too many matching pods for the spread constraint ${listOf(skews)}`;
   const topologySpreadConstraints = [
     ...all.map(({ minDomains: _, ...one }) => ({ ...one, whenUnsatisfiable: 'ScheduleAnyway' })),
     { $patch: 'replace' },
@@ -108,7 +111,7 @@ export function topologySpread(refused: Refused): Obstacle {
 export function podAffinity(refused: Refused): Obstacle {
   const { reason } = refused.refusal;
   if (reason.includes('existing pods')) {
-    const text = `${nodesThat(refused, 'is', 'are')} near a pod whose required anti-affinity excludes this one`;
+    const text = `${nodesThat(refused, 'is', 'are')} in the topology domain of a pod whose required anti-affinity excludes this pod`;
     return { reason: 'PodAntiAffinity', text, remedies: [ADD_NODE] };
   }
   const isAnti = reason.includes('anti-affinity');

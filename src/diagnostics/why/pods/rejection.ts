@@ -32,12 +32,16 @@ function remediesOf(of: PodCase, why: string): Remedy[] {
     if (problem !== 'not allowlisted')
       return [edit("Remove the sysctl, or do not share the host's namespace")];
     if (!isNamespaced(name))
-      return [edit(`Remove the sysctl, and set ${name} on the machine: it is not a pod's own`)];
+      return [
+        edit(
+          `Remove the sysctl, and set ${name} on the machine: this sysctl is not namespaced, so a pod cannot set it`,
+        ),
+      ];
     const text = `On ${node}, and on every node that may run the pod, add ${name} to --allowed-unsafe-sysctls and restart Skein`;
     return [{ text }, edit('Or remove it from securityContext.sysctls')];
   }
   if (reason === 'AppArmor' && why.endsWith('not enabled on the host')) {
-    const change = edit('Or select nodes that have it, or remove appArmorProfile');
+    const change = edit('Or select nodes that have AppArmor, or remove appArmorProfile');
     return [{ text: `Enable AppArmor on ${node}` }, change];
   }
   if (reason === 'Evicted')

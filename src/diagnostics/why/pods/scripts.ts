@@ -104,7 +104,11 @@ function missingInterpreter(of: ContainerCase, path: string, file?: MountedFile)
   const [, interpreter] = /^#! ?(\S+)/.exec(file?.content ?? '') ?? [];
   if (file && interpreter) {
     const cause = `cannot run ${path}: its interpreter ${excerpt(interpreter)} does not exist in image ${of.spec.image}`;
-    return { reason, cause, remedies: [edit(file, 'Name another one in the first line of')] };
+    return {
+      reason,
+      cause,
+      remedies: [edit(file, 'Name another interpreter in the first line of')],
+    };
   }
   return {
     reason,

@@ -114,7 +114,7 @@ function* explainClaims(of: PodCase): Steps<Finding | undefined> {
     if (!source || lookUp(world, kind, { namespace, name }) !== 'missing') continue;
     const claimName = yield* similarName(world, refTo(kind, namespace, name));
     const volumes = [{ name: volume, persistentVolumeClaim: { claimName } }];
-    const text = 'Create the claim, or name one of these';
+    const text = 'Create the claim, or use an existing claim. To list the claims';
     return {
       severity: 'error',
       reason: 'ClaimNotFound',

@@ -98,7 +98,10 @@ function quotaExceeded([name = '', ...lists]: readonly string[], refused: Refuse
   return {
     reason: 'QuotaExceeded',
     text: `ResourceQuota ${name} has ${amounts.join('; ')}`,
-    remedies: [{ text: 'Raise the quota', ...change }, edit(refused, 'Or ask for less')],
+    remedies: [
+      { text: 'Raise the quota', ...change },
+      edit(refused, 'Or lower the resources in the pod template'),
+    ],
   };
 }
 

@@ -122,7 +122,7 @@ function asFailedHook(job: Job, finding: Finding): Finding {
   const remedies = [
     { text: 'Read its output, and correct the chart', command: kubectl('logs', ref) },
     {
-      text: 'Then remove it, since helm keeps a failed hook even after a rollback',
+      text: 'Then delete the Job, since helm keeps a failed hook even after a rollback',
       command: kubectl('delete', ref),
     },
   ];

@@ -37,7 +37,9 @@ export function* withRefusedJob(source: Source, own: Diagnosis, world: World): S
     if (refusal === undefined) continue;
     // The Job is written in a chart or a manifest, which `kubectl edit` does not reach.
     const remedies = (refusal.remedies ?? []).map((one) =>
-      one.command === editCommand(refOf(source)) ? { text: `${one.text}, at its source` } : one,
+      one.command === editCommand(refOf(source))
+        ? { text: `${one.text}, in the chart or manifest that defines the Job` }
+        : one,
     );
     const before = own.severity === 'error' ? own.cause : `${titleOf(source)} waits for a Job`;
     return {

@@ -96,7 +96,8 @@ function evaluate(experiment: AnyExperiment, world: World): Finding {
   }
   if (status.targets?.failed) return warning('InjectionFailed', `${title}: ${said}`);
   if (status.effect === 'NoEffect') {
-    const text = 'Check that the targets do what the fault acts on, such as traffic on its port';
+    const text =
+      "A fault affects only what its targets really do. Check that they have such activity, for example traffic on the fault's port";
     return warning('NoEffect', `${title} has had no effect: ${said}`, { text });
   }
   if (status.phase === 'Finished' && status.effect !== 'Proven')
@@ -107,7 +108,7 @@ function evaluate(experiment: AnyExperiment, world: World): Finding {
     return unknown('TargetsGone', `${title} disturbs nothing: ${said}`);
   }
   const end = status.endTime ?? 'it is paused or deleted';
-  const verb = status.targets?.injected ? 'disturbs' : 'is to disturb';
+  const verb = status.targets?.injected ? 'disturbs' : 'will disturb';
   const cause = `${title} ${verb} ${targetsOf(status)} until ${end}`;
   return warning(CHAOS_REASON, cause, pauseRemedy(experiment));
 }
@@ -123,5 +124,10 @@ function overrides(experiment: AnyExperiment, reason: string | undefined): Remed
   const mayOverride = experiment.kind === 'PodChaos' && experiment.status?.phase !== 'Finished';
   if (!mayOverride || reason !== 'DisruptionBudget') return [];
   const ignore = { metadata: { annotations: { [IGNORE_BUDGETS_ANNOTATION]: 'true' } } };
-  return [{ text: 'Add a replica, or break the budget', ...patching(refOf(experiment), ignore) }];
+  return [
+    {
+      text: 'Add a replica, or let the experiment ignore the PodDisruptionBudget',
+      ...patching(refOf(experiment), ignore),
+    },
+  ];
 }

@@ -97,7 +97,7 @@ const scheduleExplainer: Explainer<Schedule> = {
     if (stopped)
       return warn(
         'RunStopped',
-        `${title} starts no run until its stopped run ${stopped} is deleted or goes on`,
+        `${title} starts no run until its stopped run ${stopped} is deleted or resumed`,
       );
     if (waiting === NEVER_DUE) return warn('NeverDue', `${title} starts no run: ${waiting}`);
     if (skipped) return warn('RunSkipped', `${title} has left out its last run: ${skipped}`);

@@ -28,7 +28,7 @@ import {
 import { copiesDiffer } from '../../../resources/storage/replicated/scrub.ts';
 import { OBSTACLE_ANNOTATION } from '../../../resources/storage/replicated/summary.ts';
 
-const FOLLOW = { text: 'Follow its copies', command: 'skein volume list' };
+const FOLLOW = { text: "Watch the state of the volume's copies", command: 'skein volume list' };
 
 export const replicatedVolumeExplainer: Explainer<ReplicatedVolume> = {
   mayHaveProblem: (volume, world) =>
@@ -63,7 +63,12 @@ function remediesInDoubt({ name, copies }: VolumeReport): Remedy[] {
   const choose = (...node: string[]) => shell('skein', 'volume', 'choose', name, ...node);
   const [only, ...others] = copies.filter(({ prospect }) => prospect?.kind !== 'impossible');
   if (only?.prospect?.kind !== 'possible' || others.length > 0) {
-    return [{ text: 'Let its nodes join, compare the copies and choose one', command: choose() }];
+    return [
+      {
+        text: 'Let the nodes that have its copies join the cluster. Then compare the copies, and choose the copy to keep',
+        command: choose(),
+      },
+    ];
   }
   return [
     { text: 'If another machine still has a copy, let it join first: that may be the newer one' },
@@ -82,7 +87,7 @@ function* evaluate(volume: ReplicatedVolume, report: VolumeReport, world: World)
         severity: 'error',
         reason: 'VolumeInDoubt',
         cause: report.hasDiverged
-          ? `${title} is in doubt: a copy has writes of which the cluster has lost the record, as after a machine was put back to an older image`
+          ? `${title} is in doubt: a copy has writes of which the cluster has lost the record, as happens when a machine is rolled back to an older disk image`
           : `${title} is in doubt: after a restore or recovery the cluster cannot tell which copy is the newest`,
         remedies: remediesInDoubt(report),
       };
@@ -95,7 +100,10 @@ function* evaluate(volume: ReplicatedVolume, report: VolumeReport, world: World)
           {
             text: 'Bring back the node or the disk of a copy in sync; if that is intact, nothing is lost',
           },
-          { text: 'If that is gone for good, see what another copy would lose', command },
+          {
+            text: 'If that copy is gone for good, see which writes you would lose by choosing another copy',
+            command,
+          },
         ],
       };
     case 'Degraded':
@@ -104,7 +112,12 @@ function* evaluate(volume: ReplicatedVolume, report: VolumeReport, world: World)
         severity: 'critical',
         reason: 'CopiesDiffer',
         cause: `${title} has a damaged copy: ${describeScrub(report.scrub)}`,
-        remedies: [{ text: 'Neither is repaired from the other until you choose one', command }],
+        remedies: [
+          {
+            text: 'Skein cannot tell which copy is right. Choose the copy to keep, and the other is repaired from it',
+            command,
+          },
+        ],
       };
     case 'Provisioning':
       return yield* evaluateNew(volume, report, world);
@@ -175,7 +188,12 @@ function findWarning(volume: ReplicatedVolume): Finding | undefined {
     severity: 'warning',
     reason: 'CopyFailing',
     cause: `${titleOf(volume)} has a problem on node ${copy.node}: ${copy.warning}`,
-    remedies: [{ text: `Fix that on ${copy.node}, which keeps trying`, command: 'skein doctor' }],
+    remedies: [
+      {
+        text: `Fix the cause on ${copy.node}. The node then tries again by itself`,
+        command: 'skein doctor',
+      },
+    ],
   };
 }
 

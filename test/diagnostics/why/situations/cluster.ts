@@ -130,7 +130,7 @@ export const CLUSTER: readonly Situation[] = [
     name: 'a host behind NAT does not answer',
     ...failing({ isBehindNat: true }),
     reason: 'HostDown',
-    cause: /behind NAT.*its pods may run, but are out of their Services/,
+    cause: /behind NAT.*its pods may still run, but Services send them no traffic/,
   },
   {
     name: 'a Skein process is down',

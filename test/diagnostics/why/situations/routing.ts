@@ -514,7 +514,7 @@ export function testRoutingPermissions(): void {
     scene.laterMs = 2 * DAY_MS;
     t.match(scene.explain(ingress.subject), {
       reason: 'CertificateExpired',
-      cause: /for web.test: clients get one that expired on 2020-01-02/,
+      cause: /for web.test: clients get a certificate that expired on 2020-01-02/,
     });
   });
 

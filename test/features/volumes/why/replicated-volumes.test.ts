@@ -162,7 +162,7 @@ testSituations([
     subject: claim,
     culprit: claim,
     reason: 'TooFewNodesForCopies',
-    cause: /node b cannot hold one: socat is missing: install the package socat/,
+    cause: /node b cannot hold a copy: socat is missing: install the package socat/,
     mend: (scene) => reportSpace(scene, 'b'),
   },
 ]);

@@ -79,12 +79,15 @@ export function locate(address: string, world: World): Location | Finding {
   if (cause === undefined) return locateVirtual(address, nodes, world);
   const culprit = refOf(pool as KubeObject);
   const edit =
-    "Give the AddressPool addresses of the nodes' network, also in --load-balancer-addresses if a node has that";
+    "Give the AddressPool addresses of the nodes' network, and change --load-balancer-addresses too on any node that has that flag";
   const mark = kubectl('annotate', culprit, `${ROUTED_ANNOTATION}=true`);
   const remedies = world.mayRead(culprit)
     ? [
         { text: edit, command: kubectl('edit', culprit) },
-        { text: 'If a router leads clients to these addresses, say so', command: mark },
+        {
+          text: 'If a router forwards these addresses to the nodes, mark the pool as routed',
+          command: mark,
+        },
       ]
     : [{ text: edit }];
   return {

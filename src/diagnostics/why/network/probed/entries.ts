@@ -102,7 +102,8 @@ function tryOnHolder(entry: Entry, world: World): Finding[] {
   const { holder, behind, servicePort } = entry;
   if (holder === undefined && entry.silentNode !== undefined)
     return [silent(world, entry.silentNode)];
-  if (holder === undefined) return [pending(`no node that answers has ${entry.address}`)];
+  if (holder === undefined)
+    return [pending(`none of the nodes that answer has the address ${entry.address}`)];
   const { targetPort } = servicePort;
   const tunnel = tunnelOf(world, holder, entry.address);
   const proxy =
@@ -130,7 +131,9 @@ function tryOnHolder(entry: Entry, world: World): Finding[] {
   }
   if (isFailure(listener)) {
     const cause = `a connection to the proxy of ${name} at ${inner} ${FAILURES[listener]}`;
-    const remedies = [{ text: `See the check "ingress", on ${name}`, command: 'skein status' }];
+    const remedies = [
+      { text: `On ${name}, read the health check "ingress"`, command: 'skein status' },
+    ];
     return [{ ...fault, reason: 'ProxyNotAnswering', cause, remedies }];
   }
   if (firewall === undefined || listener === undefined) return [silent(world, holder)];

@@ -33,7 +33,7 @@ export const SETTLING_MS = 15_000;
 
 export const FAILURES = {
   refused: 'is refused',
-  unreachable: 'finds no way there',
+  unreachable: 'finds no route',
   timeout: 'gets no answer',
 } as const;
 
@@ -51,7 +51,7 @@ export function silent(world: World, node: string): Finding {
     return notProbed(`${clause} (it runs an older release)`);
   if (world.traffic.isBeyondLimit(node))
     return notProbed(
-      'the cluster has too many paths for one question; ask about this object alone',
+      'the cluster has too many network paths to probe them all at once; run skein why for this object alone',
     );
   return unknown(PROBE_MISSED, `${clause} (it is down or busy, or the time ran out)`);
 }

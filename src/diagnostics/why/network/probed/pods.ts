@@ -85,7 +85,12 @@ export function* targetsOf(service: Service, used: ServicePort, world: World): S
     const address = ofFamily(ipsOf(pod), (service.spec.ipFamilies?.[0] ?? 'IPv4') as IpFamily);
     if (address !== undefined && (yield* ownsAddress(pod, address, world)))
       pods.push({ pod, node, address, port: targetPortOf(pod, used) ?? used.port });
-    else notes.push(notProbed(`${titleOf(pod)} has no address that is known to be its own`));
+    else
+      notes.push(
+        notProbed(
+          `${titleOf(pod)} is not probed, because its IP address cannot be confirmed to belong to it`,
+        ),
+      );
   }
   return { pods, hosts: ready.nodes, notes };
 }
@@ -205,7 +210,7 @@ function* tryFromNode(target: PodPort, from: string, world: World): Steps<Findin
     // The node's machine may be off. Without a quorum its pods stay ready, but the other nodes send
     // them no traffic, so this is not reported as a fault.
     if (traffic.nodes.get(to)?.isConnected === false) return silent(world, to);
-    const text = `Admit UDP ${VXLAN_PORT} between the nodes, or with NAT or encryption UDP ${WIREGUARD_PORTS.join(' and ')}; see which they use`;
+    const text = `Admit UDP ${VXLAN_PORT} between the nodes, or with NAT or encryption UDP ${WIREGUARD_PORTS.join(' and ')}. To see which of these the nodes use`;
     return {
       ...fault,
       cause: `${sender} does not reach ${titleOf(pod)}: the pod network carries nothing to ${receiver}`,

@@ -32,7 +32,11 @@ export function tryResolvers(world: World): Finding[] {
   }
   if (findings.length === 0) {
     return [...world.client.informer('Node').keys()].some(({ name }) => hasPod(name))
-      ? [notProbed('no pod runs on a node that is trusted, unmetered and settled')]
+      ? [
+          notProbed(
+            'no node with pods can probe the resolver: that needs a trusted node without a metered link, which has been Ready for some seconds',
+          ),
+        ]
       : [unknown(NO_CLIENTS_REASON, 'no pod runs in the pod network')];
   }
   return [
