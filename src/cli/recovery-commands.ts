@@ -89,8 +89,8 @@ async function recover({ dataDir, output, ...flags }: RecoverFlags): Promise<voi
   if (!flags.yes) {
     const what =
       returning === undefined
-        ? 'What the others acknowledged and this node never received will be lost, and they can only join anew: repeat with --yes, on the survivor with the newest log'
-        : `What ${returning} acknowledged and this node never received will be missing from the cluster, and kept in a file when ${returning} returns: repeat with --yes`;
+        ? 'Writes that the other nodes acknowledged and this node never received will be lost, and those nodes can only join as new nodes: repeat with --yes, on the survivor with the newest log'
+        : `Writes that ${returning} acknowledged and this node never received will be missing from the cluster, and kept in a file when ${returning} returns: repeat with --yes`;
     throw new SkeinError('config-invalid', `nothing was changed. ${what}`);
   }
   const { clusterId, revision, kept } = await recoverNode(dataDir, {

@@ -113,7 +113,7 @@ export function levelFault(
   const remedy =
     level > max
       ? `start this node with a version that understands level ${level}; a level is never lowered, so an older version cannot come back to this cluster`
-      : `upgrade through a version that understands both levels ${level} and ${min}, on all nodes, until skein status -o json shows level ${min}; then this one`;
+      : `upgrade through a version that understands both levels ${level} and ${min}, on all nodes, until skein status -o json shows level ${min}; then upgrade to this version`;
   return unsupported(`${cluster}, and ${known}: ${remedy}`);
 }
 

@@ -142,7 +142,7 @@ async function networkRows({ cniConfDir }: Settings, root: string): Promise<Row[
   return [
     {
       paths: [cniConfDir],
-      what: 'gives pods to Flannel, which does not run, so they cannot start',
+      what: 'configures Flannel as the pod network, but Flannel does not run, so pods cannot start',
       remedy: "delete Flannel's file there, and the built-in network applies",
     },
   ];

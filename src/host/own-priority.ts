@@ -40,7 +40,7 @@ const MIB = 1024 * 1024;
  * override the unit of the Debian package.
  */
 const REMEDY = {
-  foreground: 'end it, and let systemd run it: skein up --service',
+  foreground: 'stop this process, and let systemd run the node: skein up --service',
   service: 'compare its unit (systemctl cat skein) with the one that "skein service" prints',
   withoutSystemd: 'run it with these capabilities',
 } as const;
@@ -84,7 +84,7 @@ export async function raiseOwnPriority(
   const hasSystemd = await exists(systemd);
   if (!hasSystemd) await setCgroupWeight(groups, group);
   else if (await hasDefaultWeight(groups, group)) {
-    lacks.push('its control group weighs no more than any other');
+    lacks.push('its cgroup has no higher CPU weight than any other');
   }
   if (lacks.length === 0) return undefined;
   const place = /\/skein\.service$/m.test(group) ? 'service' : 'foreground';

@@ -83,7 +83,7 @@ export async function removeNode(components: RemovalComponents, name: string): P
   if (member?.peer === mesh.self) {
     throw new SkeinError(
       'config-invalid',
-      `${name} is the node of this machine: it cannot see its own removal through; run this command on another node`,
+      `${name} is the node of this machine: a node cannot complete its own removal; run this command on another node`,
     );
   }
   const { untold, wasWorker } = member

@@ -68,7 +68,7 @@ await t.test('a site joins with a token, and can narrow the rights of its hub', 
   await writeFile(tokenFile, await hub.skein(['fleet', 'token', '--name=north']));
   t.match(await north.trySkein(['fleet', 'join', 'nonsense']), {
     code: 1,
-    stderr: /no whole token/,
+    stderr: /token is incomplete/,
   });
   t.match(await north.skein([...join, '--label', 'region=north']), /the hub is root/);
   await shows(hub, ['sites', '-l', 'region=north'], /^north +True/m);

@@ -70,7 +70,7 @@ t.test('own priority: a cgroup of systemd is not changed, and the remedy is logg
     'groups/system.slice/skein.service/cgroup.procs': pid,
     'groups/system.slice/skein.service/cpu.weight': '100\n',
   });
-  t.match(await take(), /control group weighs no more than any other; .*systemctl cat skein/);
+  t.match(await take(), /cgroup has no higher CPU weight than any other; .*systemctl cat skein/);
   t.equal(await read('groups/system.slice/skein.service/cpu.weight'), '100\n');
 });
 
@@ -82,6 +82,9 @@ t.test(
       'proc/cgroup': '0::/user.slice/session-1.scope\n',
       'groups/user.slice/session-1.scope/cpu.weight': '100\n',
     });
-    t.match(await take(), /any other; end it, and let systemd run it: skein up --service$/);
+    t.match(
+      await take(),
+      /any other; stop this process, and let systemd run the node: skein up --service$/,
+    );
   },
 );

@@ -89,7 +89,8 @@ function obstacleTo(
   { zone, name, state, settings }: NameInput,
 ): string | undefined {
   const cut = zone.cutAbove(name);
-  if (cut !== undefined) return `${cut} is delegated or redirected: add its zone to zones`;
+  if (cut !== undefined)
+    return `${cut} is delegated or redirected: add its zone to the setting zones`;
   if (one.type === 'CNAME' && name === zone.apex) return 'the apex of a zone cannot be a CNAME';
   const foreign = state.types.find(
     (other) => !other.isOurs && (other.records ?? (other === one && other.ownership)),
@@ -98,7 +99,7 @@ function obstacleTo(
     const owner = foreign.ownership?.owner;
     return owner === undefined
       ? `it has ${foreign.type} records without an owner record: delete them at the server`
-      : `it belongs to the owner ${JSON.stringify(owner)}: remove it there`;
+      : `it belongs to the owner ${JSON.stringify(owner)}: remove the name in the cluster or program that has that owner-id`;
   }
   if (one.ownerName === undefined) {
     const remedy = `set txt-prefix to "${TYPE_TEMPLATE}.", or use another name`;

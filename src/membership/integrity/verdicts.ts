@@ -79,7 +79,7 @@ export function describeVerdict(store: StoreReader, verdict: Verdict): string {
     const doubt = isOutvoted ? '' : ', and no majority tells which is right';
     const choice = isOutvoted
       ? ''
-      : `save both sides with skein backup create, and to give up that of ${node}, `;
+      : `save both sides with skein backup create, and to give up the state of ${node}, `;
     return `the state of ${node} at revision ${revision} differs from that of ${others.join(', ')}${doubt}; ${choice}${rejoin}`;
   }
   if (verdict.reason === 'OlderCopy') {

@@ -143,7 +143,7 @@ function refuseToken(store: Store, tokenId: string): void {
   if (token === undefined) throw refusal('the token has been revoked; ask for a new token');
   if (token.role === 'witness') return;
   throw refusal(
-    "this token admits nodes, which a witness' machine must not be able to become; revoke it, and make one with: skein token create --role witness",
+    "this token admits nodes, so the witness' machine could use it to become a node; revoke it, and make one with: skein token create --role witness",
   );
 }
 

@@ -52,7 +52,7 @@ export function identityFault(facts: IdentityFacts): SkeinError | undefined {
   if (older !== undefined) return older;
   if (file.settled && !hasLog) {
     return damaged(
-      `the log in ${root} is gone, but this node was a member already, and has promised others what it does not know any more; ${rejoinRemedy(root)}`,
+      `the log in ${root} is gone, but this node was a member already, and has lost the votes and writes that it had confirmed to the other members; ${rejoinRemedy(root)}`,
     );
   }
   return undefined;

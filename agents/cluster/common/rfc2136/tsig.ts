@@ -20,7 +20,7 @@ const UNSIGNED_MAX = 99;
 const ADDITIONAL_COUNT_OFFSET = 10;
 /** The size of the TSIG fields Time Signed and Fudge together. */
 const TIMERS_BYTES = 8;
-const CLOCKS_DIFFER = `the clocks of the server and of this node differ by over ${FUDGE_SECONDS} s: set them`;
+const CLOCKS_DIFFER = `the clocks of the server and of this node differ by over ${FUDGE_SECONDS} s: synchronize both clocks`;
 const ERRORS: Readonly<Record<number, string>> = {
   16: 'the server rejects the signature (BADSIG): check tsig-secret',
   17: 'the server does not know the key (BADKEY): check tsig-key-name and tsig-algorithm',

@@ -52,7 +52,7 @@ export const OWN_REASONS = [
  */
 const BROKEN_PAIR_ROUNDS = 3;
 const NAMES_SHOWN_MAX = 3;
-const NAT_REMEDY = `install wireguard-tools on all nodes, let UDP ${WIREGUARD_PORTS.join(', ')} out of each site and into one node that can be dialled, and see "skein status --paths"`;
+const NAT_REMEDY = `install wireguard-tools on all nodes, let UDP ${WIREGUARD_PORTS.join(', ')} out of each node's network and into at least one node that the others can reach, and see "skein status --paths"`;
 
 export class Verdicts {
   readonly #settings: TunnelSettings;

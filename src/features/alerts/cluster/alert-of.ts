@@ -38,7 +38,7 @@ export function overflowAlert(severity: string, count: number, site: Site): Aler
     labels: withoutEmpty({ ...labelsOf(site), alertname: 'TooManyProblems', severity }),
     annotations: {
       summary: `Further problems of the severity ${severity} are not sent: ${count}`,
-      remedy: 'List those that last: skein why',
+      remedy: 'List the problems that still exist: skein why',
     },
   };
 }

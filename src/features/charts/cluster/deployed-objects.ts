@@ -318,7 +318,7 @@ const titleOf = ({ kind, name }: ObjectName): string => `${kind} ${name}`;
 const stopped = (member: Member): Trouble => ({
   reason: 'ScaledToZero',
   message: `${titleOf(member)}: it was scaled to zero by hand, and stays so since it has claims`,
-  remedy: `once they have their data, run: kubectl scale -n ${member.namespace} statefulset/${member.name} --replicas=${member.replicas}`,
+  remedy: `once the claims have their data, run: kubectl scale -n ${member.namespace} statefulset/${member.name} --replicas=${member.replicas}`,
 });
 
 const forbidden = (member: Member): Trouble => ({

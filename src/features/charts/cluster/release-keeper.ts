@@ -88,7 +88,7 @@ export class ReleaseKeeper {
     const { trouble, unfinished, missing } = await loaded.objects.observe(wereUnfinished ?? []);
     const notes = repair
       ? notesOf(repair, loaded)
-      : ['it was made by hand, so drift is not repaired'];
+      : ['this revision was made by hand with helm, so drift is not repaired'];
     notes.push(
       ...(await pass.owner.rivalries(new Set(objects), pass.timeBudget)).slice(0, NAMES_MAX),
     );

@@ -26,7 +26,8 @@ async function setAccess(role: string, command: Command): Promise<void> {
     return kubectl('patch', HUBS, HUB_NAME, '--type=merge', `--patch=${patch}`);
   };
   if ((await kubectl('auth', 'whoami', '-o=json')).includes(`"${HUB_USERS}"`)) {
-    const problem = 'a user of the hub would be shut out halfway';
+    const problem =
+      'you are connected through the hub, and this command would cut off your access before it has finished';
     throw new SkeinError('config-invalid', `${problem}; run this at the site`);
   }
   if ((await kubectl('get', HUBS, '-o=name')).trim() === '') {

@@ -47,7 +47,7 @@ export const SUMMARY_REPORT: Section<SiteSummary> = {
   fault({ problems }) {
     const worst = problems.find(({ severity }) => severity !== 'warning');
     if (!worst) return undefined;
-    const message = `The site reports: ${worst.cause}; run "skein fleet status" with its name for the remedies`;
+    const message = `The site reports: ${worst.cause}; run "skein fleet status" with the site's name for the remedies`;
     return { reason: PROBLEMS_REPORTED, message };
   },
 };

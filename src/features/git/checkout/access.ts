@@ -118,7 +118,7 @@ function sshFiles({ identity, knownHosts }: Access): AccessFiles {
   if (!identity.includes('PRIVATE KEY-----'))
     throw invalid(
       'an SSH URL needs a private key',
-      'name a Secret that has one as identity, ssh-privatekey or sshPrivateKey',
+      'name a Secret that has the private key as identity, ssh-privatekey or sshPrivateKey',
     );
   if (hasPassphrase(identity))
     throw invalid('the private key has a passphrase', 'remove it with "ssh-keygen -p"');

@@ -118,5 +118,9 @@ function failureOf(
   const problem = hasSecrets
     ? `kustomize cannot build ${path}, and its message might quote a decrypted file`
     : `${path}: ${describeFailure(complaint.replaceAll(`${ROOT}/`, ''))}`;
-  return new CheckoutError('BuildFailed', problem, `run "kubectl kustomize" in a clone to see all`);
+  return new CheckoutError(
+    'BuildFailed',
+    problem,
+    `run "kubectl kustomize" in a clone to see the whole message`,
+  );
 }

@@ -66,6 +66,7 @@ export function signerOf(what: string, isAccepted: boolean, report: string): str
   const signer = VALID.map((pattern) => pattern.exec(report)?.[1]).find(Boolean);
   if (isAccepted && signer) return signer;
   const problem = REFUSED.find(([pattern]) => pattern.test(report))?.[1] ?? 'is not signed';
-  const remedy = 'push one that is signed, or add the current public key to the Secret of signers';
+  const remedy =
+    'push a signed commit or tag, or add the current public key to the Secret of signers';
   throw new CheckoutError('Unsigned', `${what} ${problem}`, remedy);
 }

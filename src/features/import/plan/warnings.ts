@@ -85,7 +85,7 @@ function ofKind(saved: Saved, source: Inventory): string[] {
   const { labels = {}, name } = object.metadata;
   if (resource === HELM_CHARTS) return ofChart(saved);
   if (mutatesPods(saved))
-    return ['it is registered last, so restart the pods that it should have changed'];
+    return ['the import creates it last, so restart the pods that it should have changed'];
   if (resource === CLAIMS) {
     const { volumeName = '' } = (object as KindMap['PersistentVolumeClaim']).spec;
     const volume = source.find<KindMap['PersistentVolume']>(VOLUMES, volumeName);

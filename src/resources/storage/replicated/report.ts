@@ -54,7 +54,7 @@ export type VolumeReport = Pick<VolumeSpec, 'owner' | 'sizeBytes'> & {
   readonly scrub?: Scrub | undefined;
 };
 
-const HALF_CAUGHT_UP = 'half caught up, and so no valid file system';
+const HALF_CAUGHT_UP = 'only partly caught up, and so not a valid file system';
 const CLONED = 'it was filled from the primary after the scrub, and shares any damage of that copy';
 const DIFFERING = 'the blocks that differ, if this is the damaged copy';
 
@@ -108,7 +108,7 @@ export function isUsable({ state }: CopyReport): boolean {
 /** Why the copies cannot be compared now, with the remedy; undefined if they can. */
 export function refuseScrub({ name, health, copies, scrub }: VolumeReport): string | undefined {
   if (copiesDiffer({ scrub })) {
-    return `${name}: ${describeScrub(scrub)}, which only a choice settles; see: skein volume choose ${name}`;
+    return `${name}: ${describeScrub(scrub)}, so you have to choose the copy to keep; see: skein volume choose ${name}`;
   }
   if (copies.filter(isUsable).length >= COPIES_WANTED) return undefined;
   return `${name} is ${health}, and a scrub needs two copies in sync; see: skein why replicatedvolume/${name}`;

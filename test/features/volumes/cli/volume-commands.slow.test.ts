@@ -126,7 +126,7 @@ t.test('skein remove: the node of the only copy in sync needs --force', async (t
 
 t.test('skein volume choose: a copy that is half caught up needs --force', async (t) => {
   await setCopies(client, [behind('a', { progress: 3 }), inSync('b')]);
-  await t.rejects(skein('volume choose default/data a --yes'), /half caught up.*--force/);
+  await t.rejects(skein('volume choose default/data a --yes'), /only partly caught up.*--force/);
   await skein('volume choose default/data a --yes --force');
   t.strictSame(await states(), ['InSync', 'OutOfDate']);
 });

@@ -21,7 +21,7 @@ const PROSPECTS: Record<string, [Copy[], RegExp][]> = {
   test: [
     [[behind('a'), inSync('b')], /^$/],
     [[behind('a'), inSync('c')], /^possible all writes since 2026/],
-    [[behind('a', { progress: 0 }), inSync('c')], /^risky it is half caught up/],
+    [[behind('a', { progress: 0 }), inSync('c')], /^risky it is only partly caught up/],
     [[behind('a', { problem }), inSync('c')], /^risky .* its file is missing/],
     [[behind('a', { diskId: undefined }), inSync('c')], /^impossible/],
     [[inSync('c'), behind('a')], /^risky nothing.* its node is down/],
@@ -30,7 +30,10 @@ const PROSPECTS: Record<string, [Copy[], RegExp][]> = {
     [[inSync('a', found(5)), inSync('b', found(5))], /^possible no write that is known/],
     [[inSync('a', found(5)), inSync('b', found(6))], /^possible .* after epoch 5 on b/],
     [[inSync('a', found(5)), inSync('c')], /^possible whatever only c has/],
-    [[inSync('a', found(7, false)), inSync('b', found(7))], /^risky it may be half caught up/],
+    [
+      [inSync('a', found(7, false)), inSync('b', found(7))],
+      /^risky it may be only partly caught up/,
+    ],
     [[behind('a', { progress: 9, ...found(7) }), inSync('b', found(5))], /^possible no write/],
     [[behind('a', { link: 5, diskId: undefined, ...found(4) })], /^possible .* fell behind/],
     [[inSync('c'), inSync('a', found(5))], /^impossible .* join as c/],

@@ -128,7 +128,9 @@ function claimSteps(spec: ScheduleSpec, claims: readonly ChosenClaim[]): Step[] 
     groups = [...groups.filter((group) => !tied.includes(group)), [...tied.flat(), one]];
   }
   if (claims.length > CLAIMS_MAX) {
-    refused.push(failed('Volume', `a run saves only ${CLAIMS_MAX}; divide them among schedules`));
+    refused.push(
+      failed('Volume', `a run saves only ${CLAIMS_MAX} claims; divide them among schedules`),
+    );
   }
   return [...groups.flatMap((members, group) => groupSteps(spec, members, group)), ...refused];
 }
@@ -189,11 +191,11 @@ function imageSteps(answers: readonly LoadedImages[], replicas: readonly string[
     sources: copies.map(({ node }) => node),
   }));
   if (byId.size > IMAGES_MAX) {
-    steps.push(failed('Image', `a run saves only ${IMAGES_MAX}; use "skein image remove"`));
+    steps.push(failed('Image', `a run saves only ${IMAGES_MAX} images; use "skein image remove"`));
   }
   for (const one of answers) {
     if (!('error' in one) || !replicas.includes(one.node)) continue;
-    const message = `those of node ${one.node} are unknown (${one.error}); bring it back, or remove it`;
+    const message = `the images of node ${one.node} are unknown (${one.error}); bring the node back, or remove it`;
     steps.push({ ...failed('Image', message), failures: 1 });
   }
   const known = new Set(steps.flatMap(({ names = [] }) => names));

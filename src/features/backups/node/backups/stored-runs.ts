@@ -43,7 +43,7 @@ export async function completeRun(
   const { snapshots } = await restic.inventory();
   if (!hasAllParts(index, idsOf(snapshots))) {
     const remedy =
-      'swap no disk during a run, and let no copy of this site and no "restic forget" use it';
+      'during a run, do not swap the repository\'s disk, run "restic forget", or let a copy of this cluster use the repository';
     throw new SkeinError('config-invalid', `the repository has lost parts of this run; ${remedy}`);
   }
   await writeIndex(restic, { ...index, stateKey: await findStateKey() }, snapshots);

@@ -111,12 +111,14 @@ async function resume(step: Step): Promise<KeyPair | undefined> {
   const hosts = namesToOrder(certificate.object.spec.hosts);
   const keyPem = orderKeyOf(step.client, certificate.object);
   if (keyPem === undefined)
-    throw failure("The Secret with the order's key was deleted or changed; leave it alone");
+    throw failure(
+      "The Secret with the order's key was deleted or changed; wait for the next order, and do not change that Secret",
+    );
   if (ageMsOf(step) > ORDER_KEPT_MS_MAX)
-    throw failure('The order is a week old; wait for the next');
+    throw failure('The order is a week old; wait for the next order');
   let order = await client.getOrder({ url: inFlight.url } as acme.Order);
   if (!sameStatus(order.identifiers.map(({ value }) => value).sort(), hosts.toSorted()))
-    throw failure('The order is for other hosts; wait for the next');
+    throw failure('The order is for other hosts; wait for the next order');
   if (order.status === 'ready') {
     const commonName = hosts.find((host) => host.length <= COMMON_NAME_CHARACTERS_MAX);
     const [, request] = await acme.crypto.createCsr(
@@ -128,13 +130,15 @@ async function resume(step: Step): Promise<KeyPair | undefined> {
   if (order.status === 'valid')
     return { certificatePem: await client.getCertificate(order), keyPem };
   if (ageMsOf(step) > ORDER_MS_MAX)
-    throw failure('The order was not completed within a day; wait for the next');
+    throw failure('The order was not completed within a day; wait for the next order');
   if (order.status === 'processing') return await wait(step, 'The server is signing');
   const authorizations = await client.getAuthorizations(order);
   const failed = authorizations.find(({ status }) => status === 'invalid');
   if (failed) throw validationFault(step.setup, failed);
   if (order.status !== 'pending')
-    throw failure(`The order has ended (${describeProblem(order.error ?? {})}); wait for the next`);
+    throw failure(
+      `The order has ended (${describeProblem(order.error ?? {})}); wait for the next order`,
+    );
   return await prove(
     step,
     authorizations.filter(({ status }) => status === 'pending'),

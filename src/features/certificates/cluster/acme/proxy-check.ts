@@ -50,7 +50,7 @@ export async function checkProxies(
   if (service === undefined)
     throw new Fault(
       'NoHTTPListener',
-      `${host} cannot be proven by HTTP; give the Gateway an HTTP listener on port ${CHALLENGE_PORT}, or the issuer dns01`,
+      `${host} cannot be proven by HTTP; give the Gateway an HTTP listener on port ${CHALLENGE_PORT}, or set dns01 in the issuer`,
     );
   const record = client.informer('ConfigMap').get(PORTS_RECORD);
   const port =

@@ -116,7 +116,9 @@ function whyRefused(claim: Claim, world: NodeWorld): Obstacle | undefined {
   if (refusal === undefined) return undefined;
   const { reason, message, holder } = refusal;
   const wait =
-    holder?.kind === 'NodeChaos' ? 'wait for that one, or delete it' : 'wait for that one';
+    holder?.kind === 'NodeChaos'
+      ? 'wait until the other experiment has ended, or delete it'
+      : 'wait until the other disruption has ended';
   if (reason === 'NodeBusy')
     return {
       reason,

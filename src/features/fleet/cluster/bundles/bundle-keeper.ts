@@ -94,7 +94,7 @@ const REMOVED: Verdict = { state: 'Removed', reason: 'Removed', message: 'the hu
 const CONTENT_MISSING: Trouble = {
   reason: 'ContentMissing',
   message: 'its Secrets in kube-system are missing or damaged',
-  remedy: 'connect the site to its hub, or restore them from a backup',
+  remedy: 'connect the site to its hub, or restore these Secrets from a backup',
 };
 
 const failed = ({ reason, message, remedy }: Trouble): Verdict => ({
@@ -384,7 +384,7 @@ export class BundleKeeper {
     const [message] = errors;
     return message === undefined
       ? { state: 'Progressing', reason: 'Pruning', message: `it is deleting ${namesOf(left)}` }
-      : failed({ reason: 'PruneFailed', message, remedy: 'delete it at the site' });
+      : failed({ reason: 'PruneFailed', message, remedy: 'delete the object by hand at the site' });
   }
 
   #remover(pass: Pass): Remover {

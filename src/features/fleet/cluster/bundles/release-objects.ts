@@ -45,7 +45,7 @@ const LACKS_RIGHT = /forbidden: user /i;
 const GRANT_REMEDY =
   'correct the Bundle at the hub, or grant the whole cluster at the site: skein fleet join --role cluster-admin';
 const CHART_JOB_REMEDY =
-  '--retry does not run helm for an unchanged chart, so run it again at the site, or give it a new name';
+  '--retry does not run helm for an unchanged chart, so run the Job again at the site, or give the Job a new name';
 
 export class ReleaseObjects {
   readonly #components: ReleaseComponents;
@@ -284,7 +284,7 @@ export function applyTrouble({
   const title = `${first.object.kind} ${first.object.name}${more}`;
   if (isChangeOfJob(first)) {
     const message = `${title}: the pod template of a Job cannot change`;
-    return { reason: 'ApplyFailed', message, remedy: 'give it a new name in the Bundle' };
+    return { reason: 'ApplyFailed', message, remedy: 'give the Job a new name in the Bundle' };
   }
   const message = `${title}: ${messageOf(first.error)}`;
   // An error that is not from the API means that the site does not serve the object's kind, or that

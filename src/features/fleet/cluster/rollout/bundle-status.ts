@@ -117,7 +117,11 @@ function blockOf(
   if (first === undefined) return undefined;
   const others = blocked.length > 1 ? ` (${blocked.length} sites wait in all)` : '';
   const message = `The site ${first.site.name} waits for ${first.message}${others}`;
-  if (first.isStuck) return fault('DependencyMissing', `${message}; correct that, or dependsOn`);
+  if (first.isStuck)
+    return fault(
+      'DependencyMissing',
+      `${message}; correct the other Bundle, or dependsOn of this Bundle`,
+    );
   return phase === 'Waiting' || phase === 'Complete'
     ? fine('DependencyNotReady', message)
     : undefined;
@@ -136,7 +140,7 @@ function faultOf(
 ): Verdict | undefined {
   const { phase, failure, revision, sites, failures: [first] = [] } = status;
   const remedy =
-    'apply a corrected revision, or try this one again with "skein fleet apply --retry"';
+    'apply a corrected revision, or try the failed revision again with "skein fleet apply --retry"';
   if (sites?.ahead)
     return fault(
       'SitesAhead',
@@ -145,14 +149,14 @@ function faultOf(
   if (phase === 'Undone')
     return fault(
       'Undone',
-      `${sentence(failure)} The sites return to ${revision}; accept that with "skein fleet undo ${name}", ${remedy}`,
+      `${sentence(failure)} The sites return to ${revision}; accept that revision with "skein fleet undo ${name}", ${remedy}`,
     );
   if (phase === 'Failed')
     return fault('Failed', `${sentence(failure)} The roll-out has stopped; ${remedy}`);
   if (decision?.obstacle === 'SitesSilent')
     return fault(
       'SitesSilent',
-      `Too many sites fell silent after they got ${revision}, so no further one gets it; check those in status.wave.admitted, or run "skein fleet undo ${name}"`,
+      `Too many sites fell silent after they got ${revision}, so no further site gets it; check the sites in status.wave.admitted, or run "skein fleet undo ${name}"`,
     );
   if (first)
     return fault(

@@ -39,7 +39,7 @@ export function describeHold(
   // Cut off the remedy at the end of the site's message. A site may be stolen, so the hub does not
   // show its users a command that the site has written.
   const cause = message.replace(/; [^;]*$/, '');
-  const more = others > 0 ? `. Other removals are held at ${others} more` : '';
+  const more = others > 0 ? `. Other removals are held at ${others} more of the sites` : '';
   return `A removal is held at ${sitesIn(alike)}: ${cause}${more}; correct the Bundle or the Sites' labels, or confirm with: ${command(removalToken)}`;
 }
 

@@ -26,7 +26,7 @@ export async function buildBesideChart(tree: FileTree, path: string): Promise<Bu
       ([field, value]) => value !== null && !ADDING_FIELDS.includes(field),
     ) ?? [];
   if (changing !== undefined)
-    throw refusal(`so beside one it obeys resources, but not ${changing}`);
+    throw refusal(`so a kustomization beside a chart may have resources, but not ${changing}`);
   const built = await naming(path, () => tree.kustomize(dirname(path)));
   const generated = (await naming(path, () => objectsOf(built))).find(
     ({ kind, name }) => (kind === 'ConfigMap' || kind === 'Secret') && GENERATED_NAME.test(name),

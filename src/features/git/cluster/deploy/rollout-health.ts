@@ -20,8 +20,8 @@ export function whyNotRolledOut(name: string, bundle: Bundle | undefined): Delay
   if (!status || !healthy)
     return delay(
       'NotSeen',
-      'no hub has seen it yet, and this cluster may be none',
-      '"skein fleet token" makes it one',
+      'no hub has processed the Bundle yet, and this cluster may not be a hub',
+      '"skein fleet token" makes this cluster a hub',
     );
   if (status.observedGeneration !== bundle.metadata.generation)
     return delay('NotSeen', 'the hub has not seen the change yet', look);

@@ -44,7 +44,7 @@ export async function readCommit(
       if (rival !== undefined)
         throw invalid(
           `${rival} and ${path} are both named ${folder.name}`,
-          'give one another name in its fleet.yaml',
+          'set another name in the fleet.yaml of one of these folders',
         );
       pathsByName.set(folder.name, path);
       packed.push(await packFolder(secretWords.length > 0 ? { ...folder, secretWords } : folder));

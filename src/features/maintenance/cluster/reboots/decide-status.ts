@@ -47,7 +47,7 @@ function faultOf(
   }
   if (own.length === 0) {
     const message =
-      'It selects no node, or only those of a policy whose name comes first; correct spec.nodeSelector';
+      'It selects no node, or only nodes that belong to another policy, whose name sorts first; correct spec.nodeSelector';
     return { reason: 'NoNodes', message };
   }
   return own.map(faultOfNode).find((fault) => fault);

@@ -130,6 +130,7 @@ function noteOf({ node, holder }: Refusal): Note {
   }
   const message = `waiting for the ${holder.kind} ${holder.name}, which holds ${node}`;
   const reason = holder.kind === 'Upgrade' ? 'AnotherUpgrade' : 'NodeBusy';
-  const remedy = 'let it end or delete it, and repair or remove the node if that stays down';
+  const remedy =
+    'wait until that object has finished, or delete it, and repair or remove the node if the node stays down';
   return { reason, message, remedy, patienceMs: PATIENCE_MS };
 }

@@ -42,7 +42,7 @@ export async function preflight(
   }
   if (terms.level < levels.min || terms.level > levels.max) {
     const remedy =
-      terms.level < levels.min ? 'upgrade to an earlier one first' : 'take a later one';
+      terms.level < levels.min ? 'upgrade to an earlier version first' : 'choose a later version';
     const text = `the cluster is at feature level ${terms.level}, and version ${version} understands ${levels.min} to ${levels.max}; ${remedy}`;
     throw new Refusal('FeatureLevelUnsupported', text);
   }

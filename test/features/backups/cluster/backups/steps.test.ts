@@ -98,7 +98,7 @@ t.test('backups: what a run cannot save makes it partial', async (t) => {
     [{ claims: [chosen('x', [], 'nfs')] }, 'exclude-from-backup'],
     [{ claims: [{ ...chosen('x'), volume: chosen('y').volume }] }, 'lost its volume'],
     [{ claims: Array.from({ length: 251 }, (_, at) => chosen(`c${at}`)) }, 'saves only 250'],
-    [{ images: [{ node: 'b', error: 'down' }] }, 'those of node b are unknown'],
+    [{ images: [{ node: 'b', error: 'down' }] }, 'the images of node b are unknown'],
     [{ images: [{ node: 'w', images }] }, 'only the worker w has it'],
   ];
   for (const [found, message] of cases) t.match(play(found), { phase: 'PartiallyFailed', message });

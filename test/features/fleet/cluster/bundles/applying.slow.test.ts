@@ -365,7 +365,9 @@ t.test(
     }
     t.match(JSON.stringify(site.north.list('Event')), 'ttlSecondsAfterFinished is left out');
     await site.publish(text('v2'));
-    t.match(await site.reaches('ApplyFailed'), { message: /^Job seed: .{0,80}give it a new name/ });
+    t.match(await site.reaches('ApplyFailed'), {
+      message: /^Job seed: .{0,80}give the Job a new name/,
+    });
   },
 );
 

@@ -82,7 +82,7 @@ t.test('join: a refused one grants nothing and makes no Site', async (t) => {
   const altered = (change: object) =>
     encodeFleetToken({ ...(decodeFleetToken(token) as FleetToken), ...change });
   const cases: [Partial<JoinOrder>, RegExp][] = [
-    [{ token: token.slice(0, -9) }, /no whole token/],
+    [{ token: token.slice(0, -9) }, /token is incomplete/],
     [{ token: altered({ secret: 'wrong' }) }, /unknown to the hub/],
     [{ token: altered({ hubKey: fleet.site('taken')?.spec.key }) }, /did not answer/],
     [{ token: withdrawn }, /withdrawn/],

@@ -118,7 +118,7 @@ t.test('keys: none changes while either side could not follow', async (t) => {
   ];
   const before = keys();
   await rotateHub('start');
-  await t.rejects(rotateSite('hub'), /is no site/);
+  await t.rejects(rotateSite('hub'), /is not a site of any hub/);
   fleet.upgrading.add('hub');
   await t.rejects(rotateHub('revoke'), /feature level 5/);
   await t.rejects(rotateSite(), /hub would not know/);

@@ -76,7 +76,8 @@ export async function rotateSite(components: CommandComponents): Promise<Outcome
     return hub?.status?.siteKey === publicKeyOf(transport, key) && isConditionTrue(hub, CONNECTED);
   };
   const before = identityIn(client);
-  if (before === undefined || hubOf(client) === undefined) throw invalid('this cluster is no site');
+  if (before === undefined || hubOf(client) === undefined)
+    throw invalid('this cluster is not a site of any hub');
   requireLevel(components);
   if (!isConnectedWith(before.key))
     throw invalid(

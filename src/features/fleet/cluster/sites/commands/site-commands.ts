@@ -72,7 +72,7 @@ export async function joinFleet(components: CommandComponents, order: JoinOrder)
       `This cluster is the site ${site}, and is connected to its hub.${given ? ` Labels: ${printable(formatLabels(given))}` : ''}`,
       ...(isRelabelled
         ? [
-            `--label had no effect, since it had joined before. At the hub, run: kubectl label site ${site}`,
+            `--label had no effect, since the site had joined before. At the hub, run: kubectl label site ${site}`,
           ]
         : []),
       ...(isGranting ? describeGrant(order) : ["The hub's rights here are unchanged."]),
@@ -86,7 +86,7 @@ export async function leaveFleet({ client }: CommandComponents): Promise<Outcome
   const hub = hubOf(client);
   refuseIfDeclared(hub);
   const site = hub?.spec.site ?? identityIn(client)?.site;
-  if (site === undefined) return { lines: ['This cluster is no site.'] };
+  if (site === undefined) return { lines: ['This cluster is not a site of any hub.'] };
   await ifFound(client.delete(HUBS.name, { name: HUB_NAME }));
   await ifFound(client.delete('ClusterRoleBinding', { name: HUB_USERS_BINDING }));
   await removeGrant(client);
@@ -116,7 +116,8 @@ async function requestMembership(
 ): Promise<Membership> {
   const { client, nodeName, fleetPort } = components;
   const token = decodeFleetToken(text);
-  if (token === undefined) throw invalid('that is no whole token of "skein fleet token"');
+  if (token === undefined)
+    throw invalid('the token is incomplete, or was not made by "skein fleet token"');
   const hub = hubOf(client);
   const site = order.site ?? token.site ?? hub?.spec.site ?? nodeName.split('.')[0] ?? '';
   const { labels = {} } = order;

@@ -248,7 +248,7 @@ export class Admission {
       if (known?.mark !== mark || known.key !== caller.key)
         await table.write(site, (status) => ({ ...status, copy: { mark, ...caller } }));
     }
-    const remedy = `if this is the right one, run "${acceptCommand(site, caller.key)}" at the hub, and otherwise "skein fleet leave" here.`;
+    const remedy = `if this cluster is the real site, run "${acceptCommand(site, caller.key)}" at the hub, and otherwise "skein fleet leave" here.`;
     return refusal(
       COPY_DETECTED,
       `This cluster was restored or copied, or a copy has connected in its place; ${remedy}`,

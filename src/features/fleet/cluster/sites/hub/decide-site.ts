@@ -130,7 +130,7 @@ function describeAbsence(
 const THROTTLED: Fault = {
   reason: 'Throttled',
   message:
-    'The site reports or reconnects too often, so its status lags; look for something that flaps there.',
+    'The site reports or reconnects too often, so its status lags; look for a link, node or workload at the site that keeps failing and recovering.',
 };
 
 /**
@@ -142,7 +142,9 @@ export const acceptCommand = (name: string, retiredKey: string | undefined): str
 
 function copyFault(name: string, { address, key }: NonNullable<SiteStatus['copy']>): Fault {
   const has =
-    key === undefined ? "this site's key but another history" : 'a key that this site has replaced';
+    key === undefined
+      ? "this site's key, but not the data that the site had when it last connected"
+      : 'a key that this site has replaced';
   const theft = key === undefined ? 'the key was stolen' : 'you did not replace the key';
   return {
     reason: COPY_DETECTED,

@@ -103,7 +103,7 @@ export function decideUse(
   if (fixed && Object.entries(labels).some(([name, value]) => fixed[name] !== value)) {
     return refusal(
       'LabelsRefused',
-      `The token fixes the labels ${formatLabels(fixed)}; ask for no others.`,
+      `The token fixes the labels ${formatLabels(fixed)}; leave out the labels that differ from these.`,
     );
   }
   const use = useOf(site, key);

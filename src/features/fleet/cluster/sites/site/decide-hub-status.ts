@@ -45,7 +45,7 @@ export function decideHubStatus(
   const offlineMs = facts.monotonicMs - state.sinceMs;
   if (offlineMs < GRACE_MS) return { againMs: GRACE_MS - offlineMs };
   const before = findCondition(hub, CONNECTED);
-  const message = `The hub cannot be reached (${state.why}); check the link, and spec.addresses.`;
+  const message = `The hub cannot be reached (${state.why}); check this site's network, and spec.addresses of the Hub object.`;
   // The first cause is kept, since one that varies from dial to dial would be written each time.
   // A change at the proxy is written, because it tells the operator that a fix has had an effect.
   const isKnown =
