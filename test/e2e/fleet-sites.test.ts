@@ -156,7 +156,7 @@ await t.test("the guide's manifest joins a site without a command", async (t) =>
   const token = (await hub.skein(['fleet', 'token'])).trim();
   const manifest = example
     .replace('<token>', token)
-    .replace(/addresses: .*/, `addresses: ["${hub.address(HUB_HOST)}:7945"]`);
+    .replace('hub.example.com', hub.address(HUB_HOST));
   const folder = `${north.directory(SITE_HOST)}/root/etc/skein/manifests`;
   await mkdir(folder, { recursive: true });
   await writeFile(`${folder}/hub.yaml`, manifest);
