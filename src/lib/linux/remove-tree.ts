@@ -13,6 +13,7 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { SkeinError } from '../errors.ts';
 import { ifMissing } from '../missing-files.ts';
 import { attemptCommand, type CommandOptions, type CommandOutcome, runCommand } from './command.ts';
+import { maybeFindProgram } from './find-program.ts';
 import { listedPath, pointsWithin, readMounts } from './mounts.ts';
 
 export type RemovalOptions = {
@@ -121,7 +122,7 @@ async function maybeRemoveEntry(path: string): Promise<boolean> {
  * file system. `--one-file-system` adds protection from a volume that is mounted after the check.
  */
 async function runRm(root: string, limits: CommandOptions): Promise<CommandOutcome> {
-  const run = (...flags: string[]) => attemptCommand('rm', ['-rf', ...flags, '--', root], limits);
+  const run = (...flags: string[]) => attemptRm(['-rf', ...flags, '--', root], limits);
   // Other systems run no pods, and have neither the table nor the flag.
   if (process.platform !== 'linux') return run();
   await requireUnmounted(root);
@@ -129,7 +130,17 @@ async function runRm(root: string, limits: CommandOptions): Promise<CommandOutco
   if (outcome.error === undefined || outcome.limit !== undefined) return outcome;
   // rm also takes a btrfs subvolume for another file system, and any pod can create a subvolume.
   const system = await statfs(root).catch(ifMissing(undefined));
-  if (system?.type !== BTRFS_SUPER_MAGIC) return outcome;
+  if (system?.type !== BTRFS_SUPER_MAGIC && (await knowsOneFileSystem())) return outcome;
   await requireUnmounted(root);
   return run();
+}
+
+/** False for the rm of BusyBox, which a container that runs a witness or a command may have. */
+async function knowsOneFileSystem(): Promise<boolean> {
+  const { error, limit } = await attemptRm(['-f', '--one-file-system'], {});
+  return error === undefined || limit !== undefined;
+}
+
+function attemptRm(args: readonly string[], limits: CommandOptions): Promise<CommandOutcome> {
+  return attemptCommand(maybeFindProgram('rm') ?? 'rm', args, limits);
 }

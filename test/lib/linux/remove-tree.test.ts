@@ -1,5 +1,6 @@
-import { mkdir, readdir, symlink, writeFile } from 'node:fs/promises';
+import { mkdir, readdir, statfs, symlink, writeFile } from 'node:fs/promises';
 import t, { type Test } from 'tap';
+import { messageOf } from '../../../src/lib/errors.ts';
 import { runCommand } from '../../../src/lib/linux/command.ts';
 import { removeTree } from '../../../src/lib/linux/remove-tree.ts';
 import { testdir } from '../../support/testdir.ts';
@@ -45,3 +46,38 @@ t.test('remove tree: an aborted removal rejects', async (t) => {
   await t.rejects(removeTree(tree, { signal: AbortSignal.abort() }), { code: 'aborted' });
   t.strictSame(await readdir(tree), ['file']);
 });
+
+t.test('remove tree: rm is found although PATH lacks it', async (t) => {
+  const { root, tree, outside } = await setUp(t);
+  setPath(t, outside);
+  await removeTree(tree);
+  t.strictSame(await readdir(root), ['outside']);
+});
+
+t.test("remove tree: an rm without GNU's flags, such as that of BusyBox, will do", async (t) => {
+  const { root, tree, outside } = await setUp(t);
+  const script = '#!/bin/sh\ncase "$*" in *--one-file-system*) exit 1;; esac\nexec /bin/rm "$@"\n';
+  await writeFile(`${outside}/rm`, script, { mode: 0o755 });
+  setPath(t, outside);
+  await removeTree(tree);
+  t.strictSame(await readdir(root), ['outside']);
+});
+
+t.test('remove tree: an rm that knows --one-file-system is not run again without it', async (t) => {
+  const { tree, outside } = await setUp(t);
+  const script = `#!/bin/sh
+    case "$*" in *'--one-file-system -- '*) echo skipping >&2; exit 1;; esac
+    exec /bin/rm "$@"\n`;
+  await writeFile(`${outside}/rm`, script, { mode: 0o755 });
+  setPath(t, outside);
+  // On btrfs, the second run is intended.
+  const isBtrfs = (await statfs(tree)).type === 0x9123683e;
+  const error = await removeTree(tree).catch(messageOf);
+  t.equal(error, isBtrfs ? undefined : `cannot remove ${tree}: skipping`);
+});
+
+function setPath(t: Test, directory: string): void {
+  const { PATH } = process.env;
+  process.env['PATH'] = directory;
+  t.teardown(() => void Object.assign(process.env, { PATH }));
+}
