@@ -189,6 +189,7 @@ export const FOLDERS: Readonly<Record<string, readonly string[]>> = {
   'scripts/packaging/': [...INSTALLED, ...labs('rollout-last', 'rollout-from')],
   'scripts/lib/release/': labs('release'),
   'scripts/release': labs('release'),
+  'scripts/main/release.ts': labs('release'),
   'scripts/up': [...labs('lab-workstation'), 'test/machine/workstation'],
   'scripts/main/up.ts': [...labs('lab-workstation'), 'test/machine/workstation'],
   'scripts/skein': [...COMMANDS, ...INSTALLED],

@@ -61,7 +61,7 @@ export class DownloadSite {
 
   /** Later flags override the usual ones. */
   release(flags: string): Promise<string> {
-    return this.shell(`'${process.execPath}' '${ROOT}/scripts/release.ts' \
+    return this.shell(`'${process.execPath}' '${ROOT}/scripts/main/release.ts' \
       --base-url ${SITE_URL}/ --out site --sign-key signing.key --gpg-key ours ${flags}`);
   }
 

@@ -4,17 +4,17 @@ import { existsSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
 import { Command } from 'commander';
-import { parsePrivateKey } from '../src/features/maintenance/packages/package-signature.ts';
-import { messageOf } from '../src/lib/errors.ts';
-import { findProgram } from '../src/lib/linux/find-program.ts';
-import { VERSION } from '../src/lib/version.ts';
-import { buildKind, KINDS } from './lib/package/build-package.ts';
-import { withStage } from './lib/package/stage.ts';
-import { addRelease, verifyReleases } from './lib/release/add-release.ts';
-import { buildManual } from './lib/release/manual/build-manual.ts';
-import { publishManual } from './lib/release/manual/publish-manual.ts';
-import { OpenPgpKey } from './lib/release/openpgp.ts';
-import { parseBaseUrl, writeRepositories } from './lib/release/repositories.ts';
+import { parsePrivateKey } from '../../src/features/maintenance/packages/package-signature.ts';
+import { messageOf } from '../../src/lib/errors.ts';
+import { findProgram } from '../../src/lib/linux/find-program.ts';
+import { VERSION } from '../../src/lib/version.ts';
+import { buildKind, KINDS } from '../lib/package/build-package.ts';
+import { withStage } from '../lib/package/stage.ts';
+import { addRelease, verifyReleases } from '../lib/release/add-release.ts';
+import { buildManual } from '../lib/release/manual/build-manual.ts';
+import { publishManual } from '../lib/release/manual/publish-manual.ts';
+import { OpenPgpKey } from '../lib/release/openpgp.ts';
+import { parseBaseUrl, writeRepositories } from '../lib/release/repositories.ts';
 
 type Options = Readonly<Record<'baseUrl' | 'out' | 'signKey' | 'gpgKey', string>> & {
   readonly from?: string;
@@ -29,7 +29,7 @@ const TOOLS = {
   rpmbuild: 'rpm',
   rpmsign: 'rpm',
 };
-const root = join(import.meta.dirname, '..');
+const root = join(import.meta.dirname, '../..');
 
 await new Command('scripts/release')
   .description(
