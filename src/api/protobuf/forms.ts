@@ -133,7 +133,7 @@ function parseRaw(raw: unknown): unknown {
 
 /** Parses a duration into nanoseconds; 0 if it is malformed. */
 export function durationNanos(text: string): number {
-  const nanos = parseDurationNanos(text);
+  const nanos = parseDurationNanos(text, 'go');
   return typeof nanos === 'bigint' ? Number(nanos) : 0;
 }
 

@@ -178,6 +178,7 @@ t.test('protobuf: durations are formatted as Go does', async (t) => {
     t.equal(durationNanos(text), nanos);
   }
   t.equal(durationNanos('.5s'), 5e8, 'a fraction needs no leading zero');
+  t.equal(durationNanos('1d'), 0, 'Go knows no days');
 });
 
 t.test('protobuf: messages and schemas have the same field names', async (t) => {
