@@ -15,18 +15,20 @@ import { matchesLabelSelector } from '../../../../resources/common/labels.ts';
 import { quantityOf, unitsOf } from '../../../../resources/common/quantity.ts';
 import { PROVISIONED_BY } from '../../../../resources/core/volumes/storage.ts';
 import type {
+  ClusterRole,
   HorizontalPodAutoscaler,
   LabelSelector,
   Namespace,
   PersistentVolume,
   PodSpec,
+  Role,
 } from '../../../../resources/generated/kinds.ts';
 import type { KubeObject } from '../../../../resources/types.ts';
 import { footprintOf, roomOf } from '../../../../store/footprint.ts';
 import type { Cluster } from './cluster.ts';
 import { nameOf, reading } from './note.ts';
 import { compareReleases } from './releases.ts';
-import { grants, ownRoles } from './roles.ts';
+import { grants, isFrozen, ownRoles } from './roles.ts';
 import { containersOf, WORKLOAD_LISTS, workloadsOf } from './workloads.ts';
 
 type ManagedFields = { readonly manager?: string; readonly fieldsV1?: unknown };
@@ -97,7 +99,7 @@ export const frozenNodeControllerRole = reading(['clusterroles'], ({ clusterrole
     .filter(
       (role) =>
         role.metadata.name === 'system:controller:node-controller' &&
-        role.metadata.annotations?.['rbac.authorization.kubernetes.io/autoupdate'] === 'false' &&
+        isFrozen(role) &&
         !['list', 'watch'].every((verb) =>
           grants(role, { group: 'batch', resource: 'jobs', verb }),
         ),
@@ -200,20 +202,9 @@ export const objectsWithFormerFields = reading(DEPLOYED_LISTS, (cluster) =>
   }),
 );
 
-export const claimStatusWriters = reading(['roles', 'clusterroles'], (cluster) =>
+export const claimStatusWriters = reading(['roles', 'clusterroles', 'resourceslices'], (cluster) =>
   ownRoles(cluster)
-    .filter((role) => {
-      const may = (part: string, prefix = '') =>
-        ['update', 'patch'].some((verb) =>
-          grants(role, {
-            group: 'resource.k8s.io',
-            resource: `resourceclaims/${part}`,
-            verb: prefix + verb,
-          }),
-        );
-      const isDriver = may('driver', 'associated-node:') || may('driver', 'arbitrary-node:');
-      return may('status') && !may('binding') && !isDriver;
-    })
+    .filter((role) => lacksClaimPermission(role, cluster.resourceslices.length > 0))
     .map((role) => nameOf(role)),
 );
 
@@ -264,6 +255,27 @@ function hasQuotaSetting({ status }: Cluster): boolean {
 /** The share of its quota that the store takes if the smallest replica has `memoryBytes`. */
 function storeShareWith({ status, pods }: Cluster<'pods'>, memoryBytes: number): number {
   return footprintOf({ ...status.store, pods: pods.length }) / roomOf(memoryBytes);
+}
+
+/**
+ * True if the role may write a claim's status, but has the further permission neither of a
+ * scheduler nor of a driver. That permission must be for the same verb as the write.
+ */
+function lacksClaimPermission(role: Role | ClusterRole, hasDrivers: boolean): boolean {
+  const may = (part: string, verb: string) =>
+    grants(role, { group: 'resource.k8s.io', resource: `resourceclaims/${part}`, verb });
+  // Only a ClusterRole can grant the binding. A role that grants the binding through a wildcard
+  // may belong to a driver, which needs other verbs.
+  const namesBinding = role.rules?.some((rule) =>
+    rule.resources?.includes('resourceclaims/binding'),
+  );
+  const mayBeScheduler = role.metadata.namespace === undefined && (namesBinding || !hasDrivers);
+  const suffices = (verb: string) =>
+    (mayBeScheduler && may('binding', verb)) ||
+    may('driver', `associated-node:${verb}`) ||
+    may('driver', `arbitrary-node:${verb}`);
+  const verbs = ['update', 'patch'].filter((verb) => may('status', verb));
+  return verbs.length > 0 && !verbs.some(suffices);
 }
 
 function refusesProbeHosts({ metadata: { labels = {} } }: Namespace): boolean {

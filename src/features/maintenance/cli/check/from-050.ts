@@ -247,7 +247,7 @@ export const FROM_050: readonly Note[] = [
         "A write to a ResourceClaim's status needs a further permission in the writer's role.",
       find: claimStatusWriters,
       action:
-        'Before the upgrade, give a DRA driver "associated-node:update" on resourceclaims/driver, and a scheduler "update" on resourceclaims/binding.',
+        'Before the upgrade, give a DRA driver "associated-node:update" and "associated-node:patch" on resourceclaims/driver. Give a scheduler "update" and "patch" on resourceclaims/binding, in a ClusterRole.',
     },
   },
   {

@@ -99,6 +99,8 @@ const managedBy = (manager: string, key: string): Given =>
   });
 
 const CLAIM_STATUS = rule('resource.k8s.io', ['resourceclaims/status'], ['patch']);
+const ALL_OF_DRA = rule('resource.k8s.io', ['*'], ['update', 'patch']);
+const BUILT_IN = { 'kubernetes.io/bootstrapping': 'rbac-defaults' };
 
 const daemon = (effect: string, tolerations: object[] = []): Given => ({
   nodes: [object('Node', 'node1', { spec: { taints: [{ key: 'gpu', effect }] } })],
@@ -248,7 +250,7 @@ const CHECKS: Readonly<Record<string, Case & { readonly found: readonly string[]
     hit: role([CLAIM_STATUS]),
     found: ['ClusterRole own'],
     misses: [
-      role([CLAIM_STATUS, rule('resource.k8s.io', ['resourceclaims/binding'], ['update'])]),
+      role([CLAIM_STATUS, rule('resource.k8s.io', ['resourceclaims/binding'], ['patch'])]),
       role([
         CLAIM_STATUS,
         {
@@ -256,9 +258,8 @@ const CHECKS: Readonly<Record<string, Case & { readonly found: readonly string[]
           resourceNames: ['gpu.example.com'],
         },
       ]),
-      role([CLAIM_STATUS], {
-        metadata: { labels: { 'kubernetes.io/bootstrapping': 'rbac-defaults' } },
-      }),
+      role([CLAIM_STATUS], { metadata: { name: 'system:kube-scheduler', labels: BUILT_IN } }),
+      role([ALL_OF_DRA]),
     ],
   },
   'max-unavailable': {
@@ -453,3 +454,25 @@ for (const [id, { hit, misses }] of Object.entries(BY_HAND)) {
     for (const [at, miss] of misses.entries()) t.notOk(isListed(miss), `miss ${at}`);
   });
 }
+
+t.test('upgrade check: a role that only seems to suffice for claims is found', async (t) => {
+  const binding = (verb: string) => rule('resource.k8s.io', ['resourceclaims/binding'], [verb]);
+  const driver = rule('resource.k8s.io', ['resourceclaims/driver'], ['associated-node:update']);
+  const frozen = {
+    name: 'system:kube-scheduler',
+    labels: BUILT_IN,
+    annotations: { 'rbac.authorization.kubernetes.io/autoupdate': 'false' },
+  };
+  const cases: Record<string, Given> = {
+    'a scheduler with another verb': role([CLAIM_STATUS, binding('update')]),
+    'a driver with another verb': role([CLAIM_STATUS, driver]),
+    'a Role, which cannot grant the binding': {
+      roles: [object('Role', 'shop/own', { rules: [CLAIM_STATUS, binding('patch')] })],
+    },
+    'a wildcard beside a driver': { ...role([ALL_OF_DRA]), resourceslices: some('ResourceSlice') },
+    'a copy of a built-in role': role([CLAIM_STATUS], { metadata: { labels: BUILT_IN } }),
+    'a built-in role that is not updated': role([CLAIM_STATUS], { metadata: frozen }),
+  };
+  for (const [name, given] of Object.entries(cases))
+    t.match(reportOn(given).applies, [{ id: 'claim-permissions', foundCount: 1 }], name);
+});
