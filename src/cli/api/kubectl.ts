@@ -73,6 +73,9 @@ export class KubectlError extends SkeinError {
   }
 }
 
+/** The server has answered, but with more than `askKubectl` holds in memory. */
+export class AnswerTooLargeError extends KubectlError {}
+
 /** A NotFound for a path that the server does not serve, as opposed to a missing object. */
 export class UnknownPathError extends ApiError {
   constructor() {
@@ -103,6 +106,7 @@ export async function askKubectl(call: KubectlCall, ...args: string[]): Promise<
     (error: unknown) => Promise.reject(new KubectlError(messageOf(error))),
   );
   if (outcome.error === undefined) return outcome.stdout;
+  if (outcome.limit === 'output') throw new AnswerTooLargeError(outcome.error);
   throw errorFromOutput(outcome.stderr.trim() || outcome.error);
 }
 

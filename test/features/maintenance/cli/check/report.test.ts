@@ -1,7 +1,11 @@
 import t from 'tap';
 import { failure } from '../../../../../src/api/status.ts';
 import { type ApiRequest, createApiClient } from '../../../../../src/cli/api/client.ts';
-import { KubectlError, UnknownPathError } from '../../../../../src/cli/api/kubectl.ts';
+import {
+  AnswerTooLargeError,
+  KubectlError,
+  UnknownPathError,
+} from '../../../../../src/cli/api/kubectl.ts';
 import { describeReport } from '../../../../../src/features/maintenance/cli/check/describe-report.ts';
 import { readLists } from '../../../../../src/features/maintenance/cli/check/read-lists.ts';
 import { machinesOf } from '../../../../../src/features/maintenance/cli/check/releases.ts';
@@ -94,7 +98,7 @@ t.test('upgrade check: a note shows only its first objects, with harmless names'
 t.test('upgrade check: each list is read once and in pages, and no Secret is', async (t) => {
   const { api, requests } = serve(({ path, query }) => {
     if (path !== '/api/v1/pods') return {};
-    return { items: [{}], metadata: query?.['continue'] ? {} : { continue: 'next' } };
+    return { items: [{ metadata: {} }], metadata: query?.['continue'] ? {} : { continue: 'next' } };
   });
   const names = listsFor(NOTES);
   const { lists } = await readLists(api, names);
@@ -124,4 +128,27 @@ t.test('upgrade check: a server that does not answer is not asked for every list
   const { failures } = await readLists(api, names);
   t.equal(failures.size, names.length);
   t.equal(requests.length, 3);
+});
+
+t.test('upgrade check: large objects are read in smaller pages, without their data', async (t) => {
+  const { api, requests } = serve(({ path, query = {} }) => {
+    if (path.endsWith('/nodes') || Number(query['limit']) > 20) throw new AnswerTooLargeError('');
+    const items = [{ metadata: { name: 'big', managedFields: [] }, data: {}, binaryData: {} }];
+    return { kind: 'List', items, metadata: query['continue'] ? {} : { continue: 'next' } };
+  });
+  const { lists, failures } = await readLists(api, [
+    'nodes',
+    'configmaps',
+    'pods',
+    'jobs',
+    'roles',
+  ]);
+  t.strictSame([...failures.keys()], ['nodes'], 'a list that never fits stops no other list');
+  const map = { apiVersion: 'v1', kind: '', metadata: { name: 'big', managedFields: [] } };
+  t.strictSame(lists.configmaps, [map, map]);
+  t.strictSame(lists.pods?.[0]?.metadata, { name: 'big' });
+  const limits = requests.flatMap(({ path, query }) =>
+    path.endsWith('/configmaps') ? [query?.['limit']] : [],
+  );
+  t.strictSame(limits, ['500', '100', '20', '20']);
 });
