@@ -29,6 +29,11 @@ export function describeReport(report: Report): string {
   return [...paragraphs, summary.join('\n')].join('\n\n');
 }
 
+/** `JSON.stringify` leaves some control characters as they are, and a role's name can have any. */
+export function reportAsJson(report: Report): string {
+  return JSON.stringify(report, null, 2).split('\n').map(escapeControls).join('\n');
+}
+
 function describeMachines(machines: readonly Machine[]): string[] {
   return [...Map.groupBy(machines, ({ release }) => release)].map(([release, group]) => {
     const names = group.map(({ name, role }) => (role === 'witness' ? `${name} (witness)` : name));

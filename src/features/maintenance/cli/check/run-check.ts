@@ -9,7 +9,7 @@ import type { NodeStatusReport } from '../../../../control/types.ts';
 import { dataPaths } from '../../../../data-directory/data-dir.ts';
 import { SkeinError } from '../../../../lib/errors.ts';
 import { VERSION } from '../../../../lib/version.ts';
-import { describeReport } from './describe-report.ts';
+import { describeReport, reportAsJson } from './describe-report.ts';
 import { readLists } from './read-lists.ts';
 import { machinesOf } from './releases.ts';
 import { decideReport, listsFor, notesFor } from './report.ts';
@@ -38,7 +38,7 @@ export async function runCheck(command: Command): Promise<CheckResult> {
   );
   const readings = await readLists(api, listsFor(notesFor(overview, VERSION)));
   const report = decideReport(overview, readings, VERSION);
-  sayVerbatim(flags.output === 'json' ? JSON.stringify(report, null, 2) : describeReport(report));
+  sayVerbatim(flags.output === 'json' ? reportAsJson(report) : describeReport(report));
   if (report.unread.length > 0) return 'incomplete';
   return report.applies.length > 0 ? 'applies' : 'clear';
 }

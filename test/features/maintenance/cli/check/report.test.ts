@@ -6,7 +6,10 @@ import {
   KubectlError,
   UnknownPathError,
 } from '../../../../../src/cli/api/kubectl.ts';
-import { describeReport } from '../../../../../src/features/maintenance/cli/check/describe-report.ts';
+import {
+  describeReport,
+  reportAsJson,
+} from '../../../../../src/features/maintenance/cli/check/describe-report.ts';
 import { readLists } from '../../../../../src/features/maintenance/cli/check/read-lists.ts';
 import { machinesOf } from '../../../../../src/features/maintenance/cli/check/releases.ts';
 import { listsFor, NOTES } from '../../../../../src/features/maintenance/cli/check/report.ts';
@@ -93,6 +96,13 @@ t.test('upgrade check: a note shows only its first objects, with harmless names'
   const report = reportOn({ clusterroles });
   t.match(report.applies, [{ id: 'session-verb', found: { length: 100 }, foundCount: 150 }]);
   t.match(describeReport(report), 'ClusterRole \\u001b[2J9\n    and 140 more\n  To do:');
+});
+
+t.test('upgrade check: the JSON has no control character of a name', async (t) => {
+  const rules = [{ apiGroups: [''], resources: ['pods/exec'], verbs: ['get'] }];
+  const report = reportOn({ clusterroles: [object('ClusterRole', '\u009b2J\u202e', { rules })] });
+  t.notMatch(reportAsJson(report), /[\u009b\u202e]/);
+  t.strictSame(JSON.parse(reportAsJson(report)), report);
 });
 
 t.test('upgrade check: each list is read once and in pages, and no Secret is', async (t) => {
