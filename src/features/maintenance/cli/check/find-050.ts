@@ -80,11 +80,15 @@ export const smallReplicas = reading(['nodes', 'pods'], (cluster) => {
   });
 });
 
-/** True if the store would be nearly full under the lowest quota that any memory limit gives. */
-export const mayOutgrowMemoryLimit = reading(
-  ['pods'],
-  (cluster) => !hasQuotaSetting(cluster) && storeShareWith(cluster, 0) >= NEARLY_FULL,
-);
+/**
+ * True if the store would be nearly full under the lowest quota that any memory limit gives. The
+ * status shows the quota of only one replica, so another replica may lack `--store-quota-mib`.
+ */
+export const mayOutgrowMemoryLimit = reading(['pods'], (cluster) => {
+  const replicas = cluster.machines.filter(({ role }) => role === 'replica');
+  const isSetOnAll = replicas.length === 1 && hasQuotaSetting(cluster);
+  return !isSetOnAll && storeShareWith(cluster, 0) >= NEARLY_FULL;
+});
 
 export const manyFinishedPods = reading(['pods'], ({ pods }) => {
   const finished = pods.filter(isPodFinished);

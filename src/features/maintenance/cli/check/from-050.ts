@@ -37,11 +37,11 @@ export const FROM_050: readonly Note[] = [
         "The store's quota follows the replica with the least memory, and a full store refuses new objects.",
       find: smallReplicas,
       action:
-        'Delete objects, or give these replicas more memory. "--store-quota-mib 2048" on all replicas keeps the old limit.',
+        'Delete objects, or give these replicas more memory. "--store-quota-mib 2048" on all replicas keeps the old limit, but this check cannot tell that value from the default.',
     },
     byHand: {
       reason: 'machines',
-      text: "A memory limit on Skein's cgroup lowers the store's quota.",
+      text: "On each replica without --store-quota-mib, the store's quota follows the memory, and also a memory limit on Skein's cgroup.",
       when: mayOutgrowMemoryLimit,
     },
   },
@@ -184,8 +184,8 @@ export const FROM_050: readonly Note[] = [
     },
     byHand: {
       reason: 'sources',
-      text: "Argo CD's annotations are now obeyed, and Flux's also on Secrets, custom resources and other kinds that were not read.",
-      when: hasAny(...APPLIED_SOURCES),
+      text: "Argo CD's annotations are now obeyed, and Flux's also on Secrets, custom resources, the objects of charts and other kinds that were not read.",
+      when: hasAny(...APPLIED_SOURCES, 'helmcharts'),
     },
   },
   {

@@ -83,11 +83,8 @@ export function decideReport(overview: Overview, readings: Readings, release: st
   for (const { id, from, section, check, byHand: manual } of notes) {
     const entry = { id, from, section };
     const reason = check && whyUnread(check.find);
-    if (check && reason !== undefined) {
-      byHand.push({ ...entry, text: check.change, reason });
-      continue;
-    }
-    const all = check?.find.ask(cluster) ?? [];
+    if (check && reason !== undefined) byHand.push({ ...entry, text: check.change, reason });
+    const all = check && reason === undefined ? check.find.ask(cluster) : [];
     if (check && all.length > 0) {
       const { change, action } = check;
       const found = all.slice(0, FOUND_MAX);

@@ -416,7 +416,7 @@ const BY_HAND: Readonly<Record<string, Case>> = {
       { horizontalpodautoscalers: [autoscaler('shop/a', 'a', 'Rollout')] },
     ],
   },
-  'flux-annotations': WITH_FILES,
+  'flux-annotations': { hit: ONLY_CHARTS, misses: [{}] },
   'former-fields': WITH_FILES,
   'chart-conflicts': WITH_CHARTS,
   'deployment-050': { hit: { gitrepositories: some('GitRepository') }, misses: [{}] },
@@ -475,4 +475,11 @@ t.test('upgrade check: a role that only seems to suffice for claims is found', a
   };
   for (const [name, given] of Object.entries(cases))
     t.match(reportOn(given).applies, [{ id: 'claim-permissions', foundCount: 1 }], name);
+});
+
+t.test('upgrade check: the quota of one replica does not stand for the others', async (t) => {
+  const isListed = (given: Given) => reportOn(given).byHand.some(({ id }) => id === 'store-size');
+  const given = storeOf(100, '1Gi', 4096 * MIB);
+  t.notOk(isListed(given));
+  t.ok(isListed({ ...given, machines: [REPLICA, { ...REPLICA, name: 'node2' }] }));
 });

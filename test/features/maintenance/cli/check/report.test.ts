@@ -88,6 +88,14 @@ t.test('upgrade check: no note whose objects were not read is reported as fine',
   t.match(text, 'The check is incomplete. It could not read: statefulsets.');
 });
 
+t.test('upgrade check: a note whose check could not run keeps its part by hand', async (t) => {
+  const report = reportOn({ manifests: [{}], failures: { configmaps: 'it is forbidden' } });
+  t.match(
+    report.byHand.filter(({ id }) => id === 'flux-annotations'),
+    [{ reason: 'it is forbidden' }, { text: /Argo CD's annotations/ }],
+  );
+});
+
 t.test('upgrade check: a note shows only its first objects, with harmless names', async (t) => {
   const rules = [{ apiGroups: [''], resources: ['pods/exec'], verbs: ['get'] }];
   const clusterroles = Array.from({ length: 150 }, (_, at) =>
