@@ -103,6 +103,7 @@ export const LISTS = {
   gamedays: SKEIN_SAMPLE,
   experimentrecords: SKEIN_SAMPLE,
   injections: SKEIN_SAMPLE,
+  nodechaos: SKEIN_SAMPLE,
   schedules: CHAOS_SAMPLE,
   workflows: CHAOS_SAMPLE,
 } satisfies Record<string, ListSource>;

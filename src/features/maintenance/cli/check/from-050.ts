@@ -25,8 +25,11 @@ import { hasAny, type Note, reading } from './note.ts';
 
 const GENERAL = 'from-050';
 const DEPLOYMENT = 'files-git-bundles-and-charts';
+const OUTSIDE = 'proxies-cas-and-logins';
 const RULES = 'rules-of-kubernetes-that-050-lacked';
 const APPLIED_SOURCES = ['manifests', 'gitrepositories', 'sitebundles'] as const;
+
+const hasWitness = reading([], ({ machines }) => machines.some(({ role }) => role === 'witness'));
 
 export const FROM_050: readonly Note[] = [
   {
@@ -34,7 +37,7 @@ export const FROM_050: readonly Note[] = [
     section: GENERAL,
     check: {
       change:
-        "The store's quota follows the replica with the least memory, and a full store refuses new objects.",
+        "The store's quota follows the replica with the least memory, and a full store refuses new objects and stops the upgrade.",
       find: smallReplicas,
       action:
         'Delete objects, or give these replicas more memory. "--store-quota-mib 2048" on all replicas keeps the old limit, but this check cannot tell that value from the default.',
@@ -70,7 +73,7 @@ export const FROM_050: readonly Note[] = [
     byHand: {
       reason: 'machines',
       text: "A witness's unit in /etc/systemd/system needs NotifyAccess=main.",
-      when: reading([], ({ machines }) => machines.some(({ role }) => role === 'witness')),
+      when: hasWitness,
     },
   },
   {
@@ -140,6 +143,15 @@ export const FROM_050: readonly Note[] = [
     },
   },
   {
+    id: 'checkout-chaos',
+    section: GENERAL,
+    byHand: {
+      reason: 'machines',
+      text: 'If nodes run from a git checkout, run "skein chaos stop" before you update the checkout. Otherwise a NodeChaos in progress is not undone.',
+      when: hasAny('nodechaos', 'gamedays', 'schedules', 'workflows'),
+    },
+  },
+  {
     id: 'removed-api-versions',
     section: GENERAL,
     byHand: {
@@ -170,6 +182,15 @@ export const FROM_050: readonly Note[] = [
     byHand: {
       reason: 'sources',
       text: 'Until all nodes are upgraded, write no base64 with line breaks, and no interval of 0 without a unit.',
+    },
+  },
+  {
+    id: 'loop-devices',
+    section: GENERAL,
+    byHand: {
+      reason: 'plans',
+      text: 'Replicated volumes stay on loop devices until all nodes are upgraded, and can then get NBD devices.',
+      when: hasAny('replicatedvolumes'),
     },
   },
   {
@@ -232,11 +253,29 @@ export const FROM_050: readonly Note[] = [
     },
   },
   {
+    id: 'sites-050',
+    section: DEPLOYMENT,
+    byHand: {
+      reason: 'plans',
+      text: 'A site of 0.5.0 redacts no decrypted values, takes no user with more than 1,000 groups, and cannot link through a proxy.',
+      when: hasAny('sites', 'hubs'),
+    },
+  },
+  {
     id: 'outside-servers',
-    section: 'proxies-cas-and-logins',
+    section: OUTSIDE,
     byHand: {
       reason: 'machines',
       text: "Proxies, NO_PROXY, the machine's CAs, logins and the audit webhook follow new rules.",
+    },
+  },
+  {
+    id: 'witness-proxy',
+    section: OUTSIDE,
+    byHand: {
+      reason: 'plans',
+      text: 'A link to a witness through a proxy needs 0.6.0 at both ends.',
+      when: hasWitness,
     },
   },
   {
