@@ -69,7 +69,7 @@ export async function resumeReturn(
   if (cluster === undefined) return undefined;
   const offer = parseOffer(file.offer);
   if (offer === undefined) {
-    const text = `${returnFilePath(paths.root)} lacks the data that this node needs to return to the recovered cluster; delete it, and start the node again`;
+    const text = `${returnFilePath(paths.root)} lacks the data that this node needs to return to the recovered cluster; delete that file, and start the node again`;
     throw new SkeinError('data-damaged', text);
   }
   const kept = replacedDirectory(paths.root, file.atMs);

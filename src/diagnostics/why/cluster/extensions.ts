@@ -40,7 +40,7 @@ export const apiServiceExplainer: Explainer<KindMap['APIService']> = {
       cause: `${effect}: ${available.message}`,
     };
     const removal = {
-      text: 'If its server was uninstalled, delete the APIService, which breaks API discovery and blocks the deletion of namespaces',
+      text: 'If its server was uninstalled, delete the APIService. Until you do, API discovery fails and namespaces cannot be deleted',
       command: kubectl('delete', refOf(api)),
     };
     const evidence = [conditionEvidence(available), ...(finding.evidence ?? [])];

@@ -45,7 +45,7 @@ const LACKS_RIGHT = /forbidden: user /i;
 const GRANT_REMEDY =
   'correct the Bundle at the hub, or grant the whole cluster at the site: skein fleet join --role cluster-admin';
 const CHART_JOB_REMEDY =
-  '--retry does not run helm for an unchanged chart, so run the Job again at the site, or give the Job a new name';
+  '--retry does not run helm for an unchanged chart, so run the Job or pod again at the site, or give it a new name in the chart';
 
 export class ReleaseObjects {
   readonly #components: ReleaseComponents;
