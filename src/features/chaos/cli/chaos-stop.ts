@@ -11,7 +11,11 @@ import { callControl, controlSocketPath } from '../../../control/client.ts';
 import { dataPaths, readNodeFile } from '../../../data-directory/data-dir.ts';
 import { hasCode, messageOf } from '../../../lib/errors.ts';
 import { stopFaults } from '../node/stop-faults.ts';
-import type { ChaosStopReport, StoppedObject } from '../protocol/chaos-stop.ts';
+import {
+  type ChaosStopReport,
+  type StoppedObject,
+  withEndedAsPaused,
+} from '../protocol/chaos-stop.ts';
 
 /** Long enough for the node to ask all nodes twice, and to wait for a quorum twice. */
 const DEADLINE_MS = 60_000;
@@ -90,7 +94,8 @@ async function stopFromHere(dataDir: string): Promise<ChaosStopReport> {
       ({ node, experiment }) =>
         node === fault.node && nameOf(experiment) === nameOf(fault.experiment),
     );
-  return { ...report, ended: [...own.filter((fault) => !isRepeated(fault)), ...report.ended] };
+  const ended = [...own.filter((fault) => !isRepeated(fault)), ...report.ended];
+  return withEndedAsPaused({ ...report, ended });
 }
 
 async function askNode(dataDir: string, patienceMs: number): Promise<ChaosStopReport> {

@@ -18,6 +18,11 @@ export type ChaosStopReport = {
    * resumed.
    */
   readonly paused: readonly StoppedObject[];
+  /**
+   * The unfinished objects that were paused before the request. Only the command gets this field,
+   * from its node, and removes it with `withEndedAsPaused`. Nodes of release 0.5.0 do not send it.
+   */
+  readonly alreadyPaused?: readonly StoppedObject[];
   /** Why experiments, Schedules, Workflows or GameDays may still start faults. */
   readonly notPaused?: string;
 };
@@ -35,3 +40,17 @@ export const ENDED_FAULTS = v.array(
     failures: v.array(v.string()),
   }),
 );
+
+/**
+ * Adds to `paused` the experiments whose faults were ended, and that the request found paused. The
+ * controller pauses an experiment as soon as a node reports a stopped fault, and often does so
+ * before the request, because `skein chaos stop` ends the faults of its own node first.
+ */
+export function withEndedAsPaused(full: ChaosStopReport): ChaosStopReport {
+  const { alreadyPaused = [], ...report } = full;
+  const idOf = ({ kind, namespace, name }: StoppedObject) => `${kind}/${namespace}/${name}`;
+  const unlisted = new Set(report.ended.map(({ experiment }) => idOf(experiment)));
+  for (const object of report.paused) unlisted.delete(idOf(object));
+  const added = alreadyPaused.filter((object) => unlisted.has(idOf(object)));
+  return { ...report, paused: [...report.paused, ...added] };
+}

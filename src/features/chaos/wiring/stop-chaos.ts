@@ -94,14 +94,20 @@ async function pauseAll({ client: unrestricted, clock }: StopComponents) {
     withDeadline(call, { deadlineMs: WRITE_DEADLINE_MS, clock, what: 'the wait for a quorum' });
   const definitionNamed = (name: string) => client.definitionOutlines().get({ name });
   const paused: StoppedObject[] = [];
+  const alreadyPaused: StoppedObject[] = [];
   let notPaused: string | undefined;
   try {
     for (const kind of PAUSED_KINDS.filter((one) => isCarriedOut(one, definitionNamed))) {
       const definition = CHAOS_KINDS[kind];
       const body = { metadata: { annotations: kind === 'GameDay' ? ABORT : PAUSE } };
       const { items } = await limited(() => client.list(definition));
-      const pause = async ({ metadata: { namespace, name = '' } }: KubeObject) => {
+      const pause = async (object: KubeObject) => {
+        const { namespace, name = '' } = object.metadata;
         const key = { ...(namespace !== undefined && { namespace }), name };
+        if (isStopped(object)) {
+          alreadyPaused.push({ kind, ...key });
+          return;
+        }
         try {
           await limited(() => client.patch(definition, key, { type: 'merge', body }));
           paused.push({ kind, ...key });
@@ -110,15 +116,14 @@ async function pauseAll({ client: unrestricted, clock }: StopComponents) {
           if (!isNotFound(error)) notPaused ??= `${kind} ${name}: ${messageOf(error)}`;
         }
       };
-      await Promise.all((items as readonly KubeObject[]).filter(isRunning).map(pause));
+      const unfinished = (items as readonly KubeObject[]).filter((one) => !isFinished(one));
+      await Promise.all(unfinished.map(pause));
     }
   } catch (error) {
     notPaused = messageOf(error);
   }
-  return { paused, ...(notPaused !== undefined && { notPaused }) };
+  return { paused, alreadyPaused, ...(notPaused !== undefined && { notPaused }) };
 }
-
-const isRunning = (object: KubeObject): boolean => !isStopped(object) && !isFinished(object);
 
 const isStopped = (object: KubeObject): boolean =>
   object.kind === 'GameDay'

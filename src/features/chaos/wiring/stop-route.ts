@@ -6,7 +6,7 @@ import { send } from '../../../api/http/respond.ts';
 import type { ServerParts } from '../../../api/server/diagnostic-routes.ts';
 import { wrongMethod } from '../../../api/status.ts';
 import { CHAOS_KINDS, PAUSED_KINDS } from '../kinds/kinds.ts';
-import type { ChaosStopReport } from '../protocol/chaos-stop.ts';
+import { type ChaosStopReport, withEndedAsPaused } from '../protocol/chaos-stop.ts';
 
 /** Rejects with ApiError. */
 export async function serveStopRoute(
@@ -24,5 +24,6 @@ export async function serveStopRoute(
     if (!decision.allowed) throw refusal(asked, decision);
   }
   if (request.method !== 'POST') throw wrongMethod();
-  await send(response, 200, 'application/json', [Buffer.from(`${JSON.stringify(await stop())}\n`)]);
+  const report = withEndedAsPaused(await stop());
+  await send(response, 200, 'application/json', [Buffer.from(`${JSON.stringify(report)}\n`)]);
 }

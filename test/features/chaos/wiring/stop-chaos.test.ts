@@ -3,6 +3,7 @@ import { askPeer } from '../../../../src/actors/messages/message.ts';
 import type { Client } from '../../../../src/client/types.ts';
 import { describeStop } from '../../../../src/features/chaos/cli/chaos-stop.ts';
 import { PAUSE_ANNOTATION } from '../../../../src/features/chaos/kinds/kinds.ts';
+import { withEndedAsPaused } from '../../../../src/features/chaos/protocol/chaos-stop.ts';
 import { END_FAULTS, serveStop } from '../../../../src/features/chaos/wiring/serve-stop.ts';
 import { stopChaos } from '../../../../src/features/chaos/wiring/stop-chaos.ts';
 import { SkeinError } from '../../../../src/lib/errors.ts';
@@ -70,6 +71,20 @@ t.test('chaos stop: it pauses what runs, and names the nodes that it did not rea
   ]);
   await chaos.reach('PodChaos', 'x', 'Paused');
   t.same(chaos.hit(), []);
+});
+
+t.test('chaos stop: it lists an experiment that the controller has paused first', async (t) => {
+  const { chaos, stop } = await setUp(t);
+  // The command has ended the fault of its own node, and the controller has reacted to that.
+  await chaos.create('PodChaos', 'own', FAILURE, { [PAUSE_ANNOTATION]: 'true' });
+  const own = { ...fault('a'), experiment: { ...X, name: 'own' } };
+  const deleted = { ...fault('a'), experiment: { ...X, name: 'deleted' } };
+  const report = withEndedAsPaused({ ...(await stop({})), ended: [own, deleted] });
+  t.same(
+    report.paused.map(({ name }) => name),
+    ['s', 'x', 'own'],
+  );
+  t.same(Object.keys(report).sort(), ['ended', 'paused', 'unreached']);
 });
 
 t.test('chaos stop: it does not offer to resume a NodeChaos', async (t) => {
