@@ -1,5 +1,7 @@
 /** Explains the kinds whose status Skein writes for people: upgrades, backups, charts and others. */
 
+import type { Remedy } from '../../contracts/diagnostics.ts';
+import { isConditionTrue } from '../../resources/common/conditions.ts';
 import { REMOVAL_HELD } from '../../resources/common/removal.ts';
 import type { Manifest } from '../../resources/manifest.ts';
 import type { KubeObject } from '../../resources/types.ts';
@@ -13,8 +15,8 @@ import {
   reasonOf,
   unknown,
 } from './common/diagnosis.ts';
-import type { Explainer } from './common/explainer.ts';
-import { eventEvidence, eventsOf, warningsOf } from './common/lookups.ts';
+import type { Explainer, World } from './common/explainer.ts';
+import { eventEvidence, eventsOf, lookUp, warningsOf } from './common/lookups.ts';
 import { countOf, refOf, titleOf } from './common/refs.ts';
 import { conditionsOf, genericExplainer } from './generic.ts';
 
@@ -55,7 +57,7 @@ export const healthExplainer: Explainer<KubeObject> = {
 
 export const manifestExplainer: Explainer<KubeObject & Partial<Manifest>> = {
   mayHaveProblem: ({ status }) => status?.state === 'Failed',
-  *explain(manifest) {
+  *explain(manifest, world) {
     yield;
     const { file, state, message, node, objects, copies } = (manifest as Manifest).status;
     const evidence = copies.map((copy) => ({
@@ -81,10 +83,24 @@ export const manifestExplainer: Explainer<KubeObject & Partial<Manifest>> = {
       reason: 'ManifestFailed',
       cause: `The manifest ${file} cannot be applied: ${message}`,
       evidence,
-      remedies: [{ text, command: 'skein manifests' }],
+      remedies: [...readFailedJob(objects, message, world), { text, command: 'skein manifests' }],
     });
   },
 };
+
+/** The remedy for a Manifest whose message blames one of its Jobs, if that Job has failed. */
+function readFailedJob(keys: readonly string[], message: string, world: World): Remedy[] {
+  for (const key of keys) {
+    if (!key.startsWith('/batch/jobs/')) continue;
+    const [, , , namespace, name = ''] = key.split('/');
+    if (!message.includes(`Job ${name}: `)) continue;
+    const job = lookUp(world, 'Job', { namespace, name });
+    if (typeof job === 'string' || !isConditionTrue(job, 'Failed')) continue;
+    const text = `Read the log of Job ${name} to see why it has failed`;
+    return [{ text, command: kubectl('logs', refOf(job)) }];
+  }
+  return [];
+}
 
 const isUnhealthy = ({ type, status }: Condition): boolean =>
   type === 'Healthy' && status === 'False';

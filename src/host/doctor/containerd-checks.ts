@@ -105,7 +105,7 @@ export async function checkContainerdRuntime(socketPath: string): Promise<Findin
   const complaint = await tryRuntime(runtime, AbortSignal.timeout(TRIAL_DEADLINE_MS));
   if (complaint !== undefined) {
     const problem = `containerd's default runtime ${program} cannot run containers, so no pod starts: ${complaint}`;
-    return [failure(problem, `see why: journalctl -u containerd; its settings are in ${CONFIG}`)];
+    return [failure(problem, remedyForStart(complaint))];
   }
   const crun = await versionOfCrun(program);
   if (crun === undefined) {
@@ -115,6 +115,15 @@ export async function checkContainerdRuntime(socketPath: string): Promise<Findin
   const detail = `crun ${crun.version} starts containers`;
   const fault = faultOf(crun, { CgroupDriver: facts.groupDriver });
   return [fault ? warning(`${detail}, but ${fault}`, 'upgrade crun') : { level: 'ok', detail }];
+}
+
+/** The remedy for a pod that containerd could not start. `complaint` is the runtime's message. */
+export function remedyForStart(complaint: string): string {
+  const seeWhy = 'see why: journalctl -u containerd';
+  // When runc may not lower the OOM score of the sandbox, it may report only that its child ended.
+  if (!/final child's PID|oom_score_adj/.test(complaint))
+    return `${seeWhy}; its settings are in ${CONFIG}`;
+  return `if root lacks CAP_SYS_RESOURCE here, as inside some containers, set restrict_oom_score_adj = true in ${CONFIG}, ${RESTART}; otherwise ${seeWhy}`;
 }
 
 async function crunAdvice(handler: string, facts: ContainerdFacts): Promise<string | undefined> {

@@ -1,5 +1,5 @@
 import t from 'tap';
-import { evaluateContainerd } from '../../../src/host/doctor/containerd-checks.ts';
+import { evaluateContainerd, remedyForStart } from '../../../src/host/doctor/containerd-checks.ts';
 import { howToSetOption } from '../../../src/host/doctor/containerd-options.ts';
 
 const FACTS = {
@@ -49,4 +49,10 @@ t.test("doctor: the lines for an option fit containerd's configuration file", as
     const [, ...toml] = howToSetOption(config, 'runc', 'A = true').split('\n');
     t.strictSame(toml, [...lines, 'A = true']);
   }
+});
+
+t.test('doctor: a start that may have failed over the OOM score names the setting', async (t) => {
+  const setting = /restrict_oom_score_adj = true/;
+  t.match(remedyForStart("can't get final child's PID from pipe: EOF"), setting);
+  t.notMatch(remedyForStart('exec: "runc": executable file not found'), setting);
 });

@@ -98,7 +98,7 @@ function* evaluateCopies(
   const { sizeBytes } = outcome.spec;
   return (
     (yield* explainCopies(`pvc-${claim.metadata.uid}`, effect, world)) ??
-    (yield* explainTooFewNodes(effect, { sizeBytes, holders: [] }, world))
+    (yield* explainTooFewNodes(effect, { sizeBytes, holders: [], isUnused: true }, world))
   );
 }
 
@@ -256,16 +256,21 @@ function evaluateByEvents(claim: Claim, world: World): Finding {
       'Pending',
       `${titleOf(claim)} waits for its volume${last ? `: ${last.message}` : ''}`,
     );
+  const [, sizeMin] = /storage: request at least ([\w.]+)/.exec(last.message ?? '') ?? [];
+  const remedy = sizeMin
+    ? {
+        text: `Delete the claim, and create it again with a request of at least ${sizeMin}`,
+        command: kubectl('delete', refOf(claim)),
+      }
+    : {
+        text: 'Create the claim anew with a class that can serve it',
+        command: 'kubectl get storageclasses',
+      };
   return {
     severity: 'error',
     reason: 'ProvisioningFailed',
     cause: `${titleOf(claim)} gets no volume: ${last.message}`,
-    remedies: [
-      {
-        text: 'Create the claim anew with a class that can serve it',
-        command: 'kubectl get storageclasses',
-      },
-    ],
+    remedies: [remedy],
   };
 }
 

@@ -2,7 +2,7 @@
 
 import { isHostAlive, isNodeReady } from '../../../../agents/common/host-state.ts';
 import { volumeSpaceOf } from '../../../../agents/common/volume-space.ts';
-import type { ObjectRef } from '../../../contracts/diagnostics.ts';
+import type { ObjectRef, Remedy } from '../../../contracts/diagnostics.ts';
 import type { Steps } from '../../../lib/event-loop/time-budget.ts';
 import type { Node, PersistentVolume } from '../../../resources/generated/kinds.ts';
 import {
@@ -18,7 +18,18 @@ import { mayReadAll, readable } from '../common/lookups.ts';
 
 type Cluster = Pick<WhyContext, 'client' | 'clusterId'>;
 
+/** The volume that needs nodes for its copies. */
+type Need = {
+  readonly sizeBytes: number;
+  /** The nodes that have a copy. */
+  readonly holders: readonly string[];
+  /** True if no pod has used the volume yet, so that its claim can be replaced. Default false. */
+  readonly isUnused?: boolean;
+};
+
 const NODES_SHOWN_MAX = 5;
+const REQUEST_LESS = { text: 'Delete the claim, and create it again with a smaller request' };
+const ADD_NODE = { text: 'Let another machine join', command: 'skein token create' };
 
 /** The name of the ReplicatedVolume behind a PersistentVolume, if there is one. */
 export function replicatedNameOf({ spec: { csi } }: PersistentVolume): string | undefined {
@@ -55,28 +66,45 @@ export function findReport(name: string, cluster: Cluster): VolumeReport | undef
  */
 export function* explainTooFewNodes(
   effect: string,
-  { sizeBytes, holders }: { readonly sizeBytes: number; readonly holders: readonly string[] },
+  { sizeBytes, holders, isUnused = false }: Need,
   world: World,
 ): Steps<Finding | undefined> {
   if (!mayReadAll(world, 'Node')) return undefined;
   const nodes = yield* readable(world, 'Node');
-  const obstacles: string[] = [];
+  const obstacles: { name: string; text: string; lacksOnlyRoom: boolean }[] = [];
   for (const node of nodes) {
     const { name } = node.metadata;
     const obstacle = holders.includes(name) ? undefined : obstacleOf(node, sizeBytes);
-    if (obstacle) obstacles.push(`node ${name} ${obstacle}`);
+    if (obstacle) {
+      const lacksOnlyRoom = obstacleOf(node, 0) === undefined;
+      obstacles.push({ name, text: `node ${name} ${obstacle}`, lacksOnlyRoom });
+    }
     yield;
   }
   if (nodes.length - obstacles.length >= COPIES_WANTED) return undefined;
-  const fix = { text: 'Fix that node. To see what it lacks, run there', command: 'skein doctor' };
-  const join = { text: 'Let another machine join', command: 'skein token create' };
+  const [first] = obstacles;
+  const unfit = obstacles.filter(({ lacksOnlyRoom }) => !lacksOnlyRoom);
+  const isTooLarge = isUnused && nodes.length - unfit.length >= COPIES_WANTED;
   return {
     severity: 'error',
     reason: 'TooFewNodesForCopies',
-    cause: `${effect}: it needs two nodes for its copies, and ${obstacles[0] ?? 'the cluster has only one'}`,
-    evidence: obstacles.slice(0, NODES_SHOWN_MAX).map((text) => ({ text })),
-    remedies: obstacles.length > 0 ? [fix, join] : [join],
+    cause: `${effect}: it needs two nodes for its copies, and ${first?.text ?? 'the cluster has only one'}`,
+    evidence: obstacles.slice(0, NODES_SHOWN_MAX).map(({ text }) => ({ text })),
+    remedies: [
+      ...(isTooLarge ? [REQUEST_LESS] : []),
+      ...(first ? [remedyOn(first.name, first.lacksOnlyRoom)] : []),
+      ADD_NODE,
+    ],
   };
+}
+
+function remedyOn(node: string, lacksOnlyRoom: boolean): Remedy {
+  return lacksOnlyRoom
+    ? {
+        text: `Make room for volumes on node ${node}. To see which volumes have a copy there`,
+        command: 'skein volume list',
+      }
+    : { text: `Fix node ${node}. To see what it lacks, run there`, command: 'skein doctor' };
 }
 
 function obstacleOf(node: Node, sizeBytes: number): string | undefined {

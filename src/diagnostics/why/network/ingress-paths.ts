@@ -10,11 +10,11 @@ import type { Finding } from '../common/diagnosis.ts';
 import { evaluateBackend } from './backend.ts';
 import type { PlacedRule } from './routing.ts';
 import {
-  correct,
   evaluateHidden,
   failureOf,
   gravest,
   placeOf,
+  remediesFor,
   type Served,
   spellHost,
   wordsOf,
@@ -97,7 +97,7 @@ function blame(of: Served, effect: string, warning: Warning | undefined): Findin
     severity: 'error',
     reason: warning?.reason ?? 'NoBackend',
     cause: `${effect}: ${warning ? wordsOf(of, warning) : 'it has no usable backend'}`,
-    remedies: [correct(of)],
+    remedies: remediesFor(of, warning),
   };
 }
 

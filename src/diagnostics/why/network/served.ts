@@ -38,6 +38,12 @@ export type Use = { readonly backend: Backend; readonly place: string };
 
 /** Reasons of an object whose ingress Service has not been written. */
 const UNFINISHED = ['Pending', 'NoProxyPort', 'NoAddress'];
+const SHARING_REASONS = ['NotShared', 'SharedWithoutConsent'];
+/**
+ * The end of a warning about sharing: a command or an instruction from `howToShare`. Other parts of
+ * the warning quote what users wrote, so the pattern admits no character that is special in a shell.
+ */
+const HOW_TO_CONSENT = /To consent: (?:(kubectl -n [\w-]+ annotate [\w ./=-]+)|(add [\w ./-]+))$/;
 const WITHHELD = 'you may not read the Events that say why';
 
 /** Collects the facts about an object. */
@@ -71,12 +77,24 @@ export function correct({ object }: Served): Remedy {
   return { text: 'Correct it', command: kubectl('edit', refOf(object)) };
 }
 
+/** The remedies for a warning. If it asks for another namespace's consent, that comes first. */
+export function remediesFor(of: Served, warning: Warning | undefined): Remedy[] {
+  const isOfSharing = warning !== undefined && SHARING_REASONS.includes(warning.reason);
+  const [, command, instruction] = (isOfSharing && HOW_TO_CONSENT.exec(wordsOf(of, warning))) || [];
+  if (command === undefined && instruction === undefined) return [correct(of)];
+  const text = 'Ask an administrator of the other namespace to consent';
+  return [
+    command ? { text, command } : { text: `${text}: ${instruction}` },
+    { ...correct(of), text: 'Or change this object, so that it needs no consent' },
+  ];
+}
+
 /** The finding of an object that has only warnings: they name what has no effect, or give advice. */
 export function evaluateWarnings(of: Served): Finding | undefined {
   const [warning] = of.warnings;
   if (warning === undefined) return undefined;
   const cause = `${of.title} has a warning: ${wordsOf(of, warning)}`;
-  return { severity: 'warning', reason: warning.reason, cause, remedies: [correct(of)] };
+  return { severity: 'warning', reason: warning.reason, cause, remedies: remediesFor(of, warning) };
 }
 
 /**

@@ -1,9 +1,10 @@
 /** Explains a pod that has a node, and containers that have not started. */
 
+import type { Remedy } from '../../../contracts/diagnostics.ts';
 import type { Steps } from '../../../lib/event-loop/time-budget.ts';
 import { findCondition } from '../../../resources/common/conditions.ts';
 import type { Event } from '../../../resources/generated/kinds.ts';
-import { kubectl } from '../common/commands.ts';
+import { kubectl, kubectlIn, shell } from '../common/commands.ts';
 import { type Finding, fine, unreadyMs } from '../common/diagnosis.ts';
 import { eventEvidence } from '../common/lookups.ts';
 import { refOf, refTo } from '../common/refs.ts';
@@ -48,32 +49,40 @@ export function* explainSetUp(of: PodCase): Steps<Finding | undefined> {
   const node = pod.spec.nodeName ?? '';
   if (sandbox) {
     const why = excerpt(message.replace('Failed to create pod sandbox: ', ''));
-    const command = kubectl('describe', refTo('Node', undefined, node));
-    const isOfSysctl =
-      Boolean(pod.spec.securityContext?.sysctls) && /sysctl|\/proc\/sys\//.test(message);
     const cause = `${title} cannot start: node ${node} cannot create its sandbox: ${why}`;
-    return {
-      severity,
-      reason: 'SandboxFailed',
-      cause,
-      remedies: [
-        isOfSysctl
-          ? { text: 'Correct securityContext.sysctls of the pod', command: editCommand(of.source) }
-          : { text: 'Look at the node', command },
-      ],
-    };
+    return { severity, reason: 'SandboxFailed', cause, remedies: [sandboxRemedy(of, message)] };
   }
   const [, volume, why] = /for volume "(.*?)" : (.*)/s.exec(message) ?? [];
   const cause = `${title} cannot start: ${volume ? `volume ${volume}` : 'a volume'} cannot be mounted on node ${node}: ${excerpt(why ?? message)}`;
+  return { severity, reason: 'MountFailed', cause, remedies: [mountRemedy(of, message)] };
+}
+
+function sandboxRemedy({ pod, source }: PodCase, message: string): Remedy {
+  const node = pod.spec.nodeName ?? '';
+  if (pod.spec.securityContext?.sysctls && /sysctl|\/proc\/sys\//.test(message))
+    return { text: 'Correct securityContext.sysctls of the pod', command: editCommand(source) };
+  const [, driver] = /DRA driver (\S+) is not registered/.exec(message) ?? [];
+  if (driver !== undefined) {
+    return {
+      text: `Start the DRA driver ${driver} on node ${node}. To see whether the driver's pod runs there`,
+      command: shell('kubectl', 'get', 'pods', '-A', `--field-selector=spec.nodeName=${node}`),
+    };
+  }
+  return { text: 'Look at the node', command: kubectl('describe', refTo('Node', undefined, node)) };
+}
+
+function mountRemedy({ pod, source }: PodCase, message: string): Remedy {
+  const [, signer] = /waits for the signer (\S+)/.exec(message) ?? [];
+  if (signer !== undefined) {
+    return {
+      text: `Start the signer ${signer}, or read its log if it runs. To list the certificate requests`,
+      command: kubectlIn(pod.metadata.namespace, 'get', 'podcertificaterequests'),
+    };
+  }
   const text = message.includes('hostPath type check')
-    ? `Create the path on node ${node}, or correct the volume`
+    ? `Create the path on node ${pod.spec.nodeName}, or correct the volume`
     : 'Correct the volume, or repair its storage';
-  return {
-    severity,
-    reason: 'MountFailed',
-    cause,
-    remedies: [{ text, command: editCommand(of.source) }],
-  };
+  return { text, command: editCommand(source) };
 }
 
 /**

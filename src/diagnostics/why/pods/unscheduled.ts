@@ -33,6 +33,10 @@ import { evaluateNodes, storageOf, type Verdict } from './verdicts.ts';
 const DEFAULT_SCHEDULER = 'default-scheduler';
 /** Nodes whose reasons are listed. */
 const NODES_LISTED_MAX = 20;
+const PROVIDE_DEVICES = {
+  text: "No node has enough free devices that match the pod's ResourceClaims and whose taints they tolerate. Free or add devices, or change the claims. To see which nodes offer devices",
+  command: 'kubectl get resourceslices',
+};
 
 /** The finding of a pod without `spec.nodeName`. */
 export function* explainUnscheduled(of: PodCase): Steps<Finding> {
@@ -48,7 +52,8 @@ export function* explainUnscheduled(of: PodCase): Steps<Finding> {
     explainResourceClaims(of) ?? (yield* explainClaims(of)) ?? (yield* explainVerdicts(of));
   // If nothing was found, all filters pass: the pod needs devices, or the cluster has just changed.
   const cause = `${title} cannot be scheduled: ${scheduled.message?.split(' preemption:')[0]}`;
-  return found ?? { severity: 'error', reason: 'Unschedulable', cause };
+  const remedies = cause.includes('cannot allocate all claims') ? [PROVIDE_DEVICES] : [];
+  return found ?? { severity: 'error', reason: 'Unschedulable', cause, remedies };
 }
 
 function* explainUndecided(of: PodCase): Steps<Finding> {

@@ -180,3 +180,23 @@ for (const [group, kind, status] of [
     },
   );
 }
+
+t.test('why: a Manifest whose Job has failed points to the log of the Job', async (t) => {
+  const message =
+    'Job migrate: Job has reached the specified backoff limit; later waves wait for it';
+  const status = { state: 'Failed', node: 'a', message, copies: [], objects: HOOK };
+  const { scene, type } = await withObject(t, { group: 'skein.io', kind: 'Manifest' }, status);
+  const commands = () =>
+    scene.explain({ ...type, name: 'one' })?.remedies.map(({ command }) => command);
+  const containers = [{ name: 'main', image: 'none' }];
+  const template = { spec: { restartPolicy: 'Never', containers } };
+  await create(scene, 'Job', 'migrate', { spec: { template } });
+  t.strictSame(commands(), ['skein manifests'], 'not while the Job runs');
+  const job = await scene.client.get('Job', key('migrate'));
+  const conditions = ['FailureTarget', 'Failed'].map((type) => ({ type, status: 'True' }));
+  const startTime = '2000-01-01T00:00:00Z';
+  await scene.client.updateStatus('Job', { ...job, status: { conditions, failed: 1, startTime } });
+  t.strictSame(commands(), ['kubectl -n default logs job/migrate', 'skein manifests']);
+  scene.mayRead = (ref) => ref.kind !== 'Job';
+  t.strictSame(commands(), ['skein manifests']);
+});

@@ -328,6 +328,7 @@ export const ROUTING: readonly Situation[] = [
     },
     reason: 'NotShared',
     cause: /Ingress default\/web gets no requests for web.test\/cart: /,
+    command: /^kubectl -n bank annotate ingress old skein.io\/share-with=default\n.* edit /,
     mend: editIngress(rules('web', 80, { host: 'cart.test' })),
   },
   {

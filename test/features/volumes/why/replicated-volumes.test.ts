@@ -52,7 +52,7 @@ const having =
   };
 
 function reportSpace({ client }: Scene, name: string, lacks?: string) {
-  const annotations = { [VOLUME_SPACE]: JSON.stringify({ freeBytes: 2 ** 40, lacks }) };
+  const annotations = { [VOLUME_SPACE]: JSON.stringify({ freeBytes: 100 * 2 ** 30, lacks }) };
   return client.patch('Node', { name }, { type: 'merge', body: { metadata: { annotations } } });
 }
 
@@ -185,4 +185,24 @@ t.test('why: copies that differ fail skein status --check', async (t) => {
   await having([inSync('a'), inSync('b')], { scrub: { last } })(scene);
   await scene.settle(() => scene.explain(claim)?.reason === 'CopiesDiffer');
   t.match(outagesAmong(scene.problems()).join(), /CopiesDiffer/);
+});
+
+t.test('why: a claim that is too large for the nodes may request less', async (t) => {
+  const scene = await Scene.start(t, common);
+  await reportSpace(scene, 'a');
+  await reportSpace(scene, 'b');
+  await scene.client.create('StorageClass', {
+    metadata: { name: 'two' },
+    provisioner: REPLICATED_DRIVER,
+  });
+  const resources = { requests: { storage: '500Gi' } };
+  const spec = { accessModes: ['ReadWriteOnce'], storageClassName: 'two', resources };
+  await create(scene, 'PersistentVolumeClaim', 'data', { spec });
+  await scene.settle(() => scene.explain(claim)?.reason === 'TooFewNodesForCopies');
+  t.match(scene.explain(claim)?.remedies, [
+    { text: /a smaller request/ },
+    { text: /^Make room for volumes on node a/ },
+  ]);
+  await reportSpace(scene, 'b', 'socat is missing');
+  t.notMatch(JSON.stringify(scene.explain(claim)), /smaller/, 'unless that would not help');
 });
