@@ -58,7 +58,7 @@ function describeStore({ objects, bytes, quotaBytes, oldestRevision }: NodeStatu
   const mib = (value: number) => (value / 1024 ** 2).toFixed(1);
   // A worker has no replica of the store: it knows only the objects that it holds, and no quota.
   if (quotaBytes === 0) return `${objects} objects, ${mib(bytes)} MiB`;
-  return `${objects} objects, ${mib(bytes)} of ${mib(quotaBytes)} MiB (changes since revision ${oldestRevision} are at hand)`;
+  return `${objects} objects, ${mib(bytes)} of ${mib(quotaBytes)} MiB (watches can resume from revision ${oldestRevision} or later)`;
 }
 
 /** The progress of `skein rotate`, in one line. */

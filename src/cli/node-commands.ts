@@ -214,8 +214,9 @@ function addMemberCommands(program: Command): void {
       if (removal.wasWitness) return sayWitnessRemoved(removal, compromised === true);
       say(`node ${removal.node} is no member any more`);
       if (removal.untold !== undefined) {
-        say(`it could not be told (${removal.untold}): whatever runs there goes on until it is`);
-        say('stopped; if the machine is to be used again, run there: skein reset --yes');
+        say(`the machine could not be told of its removal (${removal.untold})`);
+        say('if it is still on, its pods keep running until you stop them');
+        say('before you use the machine again, run there: skein reset --yes');
       }
       if (compromised) say(removal.wasWorker ? COMPROMISED_WORKER_ADVICE : COMPROMISED_ADVICE);
     });

@@ -55,6 +55,8 @@ const STEPS = {
   'set-aside': 'setting the old log aside',
 } as const;
 
+const HOW_TO_START = 'systemctl start skein, or skein up if it is not a service';
+
 function addRecover(program: Command): void {
   localCommand(
     program,
@@ -103,12 +105,13 @@ async function recover({ dataDir, output, ...flags }: RecoverFlags): Promise<voi
   if (json) return say(JSON.stringify(result, null, 2));
   say(`\n${node} is the only member of the new cluster ${clusterId}, at revision ${revision}`);
   say(`the old log and cluster.json are kept in ${kept}; delete them when all is well`);
+  say(`next: start this node (${HOW_TO_START})`);
   if (returning === undefined) {
-    say('next: skein up here; then skein token create');
+    say('then, here: skein token create');
     say('on every other replica that survived: skein reset --yes --keep-pods, skein join <token>');
     say('machines that are gone: skein remove <node> here, for each');
   } else {
-    say(`next: skein up here. ${returning} returns by itself as a learner when it comes back`);
+    say(`${returning} returns by itself as a learner when it comes back`);
     say(`if it must never return: skein remove ${returning} here`);
   }
   if (plan.workers.length > 0) say('workers follow by themselves: do not reset them');
@@ -135,7 +138,7 @@ function refuseNeedless(plan: RecoveryPlan, living: RecoveryPlan['others']): voi
       : `${living.map(({ node }) => node).join(', ')} answered: with this node that is a majority of the ${voters.length} voters`;
   throw new SkeinError(
     'config-invalid',
-    `${why}, and nothing is lost for good. Start this node (skein up); --force recovers all the same`,
+    `${why}, and nothing is lost for good. Start this node (${HOW_TO_START}); --force recovers all the same`,
   );
 }
 

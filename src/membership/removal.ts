@@ -88,7 +88,7 @@ export async function removeNode(components: RemovalComponents, name: string): P
   }
   const { untold, wasWorker } = member
     ? await removeMember(components, member)
-    : { untold: 'it is no member', wasWorker: false };
+    : { untold: 'only a record of it was left here, as after a recovery', wasWorker: false };
   await deleteNodeObject(components, name);
   await deletePods(components, name);
   log.info({ member: name, peer: member?.peer, untold }, 'a node was removed from the cluster');

@@ -65,7 +65,8 @@ const DIAGNOSES: Readonly<Record<Obstacle, Diagnosis>> = {
   'other-node': {
     finding: 'another Skein node answers',
     remedy:
-      'the address belongs to another machine on this network; use a new token of a member whose ' +
+      'use a new token, since the node at that address is not the one that this token names (as ' +
+      'after a recovery or a reset); from another network, take the token from a member whose ' +
       '--advertise-address this machine can reach',
   },
   'other-service': {

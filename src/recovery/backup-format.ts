@@ -126,7 +126,8 @@ export class BackupReader {
   /** Must be called at the end of the bytes: throws unless the backup is complete. */
   finish(): BackupHeader {
     if (this.#header && this.#ended && this.#rest.length === 0) return this.#header;
-    throw this.#damaged('it was cut short');
+    // Name the end of the file, not the start of the incomplete frame.
+    throw this.#damaged('it was cut short', { at: this.#at + this.#rest.length });
   }
 
   #next(): BackupFrame | undefined {
@@ -184,14 +185,17 @@ export class BackupReader {
     try {
       return JSON.parse(payload.toString('utf8')) as T;
     } catch (cause) {
-      throw this.#damaged(messageOf(cause), cause);
+      throw this.#damaged(messageOf(cause), { cause });
     }
   }
 
-  #damaged(why: string, cause?: unknown): SkeinError {
+  #damaged(
+    why: string,
+    { cause, at = this.#at }: { cause?: unknown; at?: number } = {},
+  ): SkeinError {
     return new SkeinError(
       'data-damaged',
-      `${this.#name} is no intact backup: ${why} (at byte ${this.#at}); nothing can be restored from it, take another one`,
+      `${this.#name} is no intact backup: ${why} (at byte ${at}); nothing can be restored from it, take another one`,
       { cause },
     );
   }

@@ -60,6 +60,13 @@ t.test('backup: secrets and keys are not readable in it', async (t) => {
   }
 });
 
+t.test('backup: the error for a truncated file says where the file ends', async (t) => {
+  const bytes = await readFile(await backup(t, source(), {}));
+  const reader = new BackupReader('cut');
+  reader.add(bytes.subarray(0, -5));
+  t.throws(() => reader.finish(), new RegExp(`cut short \\(at byte ${bytes.length - 5}\\)`));
+});
+
 t.test('backup: the file appears only when it is complete', async (t) => {
   const directory = await scratch(t);
   const { chunks } = await backupsOf(source()).begin({});

@@ -76,6 +76,7 @@ export function inactiveStatus(
   );
   const inherited = new Set(heirs.flatMap((heir) => heir.status.objects));
   const objects = status.objects.filter((key) => !inherited.has(key));
-  const message = 'no node has the file outside a kustomization; its objects stay';
+  const message =
+    'no node has this file any more, or it is now part of a kustomization; its objects stay';
   return { ...status, objects, node: '', state: 'Removed', message };
 }

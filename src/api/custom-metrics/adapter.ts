@@ -188,7 +188,7 @@ function measured(
   throw missing(
     samples.length === 0
       ? 'no selected pod is running with a metrics page: name its port "metrics", or set the annotations prometheus.io/scrape and prometheus.io/port'
-      : `metric ${metric} is on no page of the selected pods: name a gauge, <counter>_per_second or <histogram>_p95`,
+      : `none of the selected pods exports the metric ${metric}: name a gauge, <counter>_per_second or <histogram>_p95`,
   );
 }
 

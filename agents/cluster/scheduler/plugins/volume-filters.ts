@@ -24,7 +24,7 @@ import {
 const IN_USE =
   'node has pod using PersistentVolumeClaim with the same name and ReadWriteOncePod access mode';
 const WRITTEN_ELSEWHERE =
-  'node may not use a ReadWriteOnce volume that a pod on an unreachable node may still write to';
+  'node(s) may not use a ReadWriteOnce volume that a pod on an unreachable node may still write to';
 const MOUNTED_ELSEWHERE =
   'node(s) could not mount a replicated volume that pods on another node use';
 

@@ -101,7 +101,12 @@ function withoutHost(message: string, { url, field }: Endpoint): string {
   return message
     .replace(`, not ${host}`, '')
     .replace(/[\w.-]*\w(?::\d+)?/g, (word) => (word === host ? '***' : word))
-    .replaceAll(joinHostPort(host, port), `the server at ${field}`);
+    .replaceAll(joinHostPort(host, port), serverIn(field));
+}
+
+/** What messages call an endpoint's server, in place of its host name. */
+export function serverIn(field: Endpoint['field']): string {
+  return `the server in the setting "${field}"`;
 }
 
 function readSecret(key: { namespace: string; name: string }, client: Client): Settings | string {

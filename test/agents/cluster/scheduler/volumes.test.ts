@@ -176,10 +176,10 @@ t.test('scheduler: a volume for one node is not used beside a pod that is cut of
   };
   const silent = { key: 'node.kubernetes.io/unreachable', effect: 'NoSchedule' };
   const reason =
-    'node may not use a ReadWriteOnce volume that a pod on an unreachable node may still write to';
+    'node(s) may not use a ReadWriteOnce volume that a pod on an unreachable node may still write to';
   const refused = outcomeOf(['ReadWriteOnce'], [silent]);
   t.match(refused, { kind: 'unschedulable' });
-  t.match(refused.kind === 'unschedulable' && refused.message, new RegExp(`2 ${reason}`));
+  t.match(refused.kind === 'unschedulable' && refused.message, `2 ${reason}`);
   t.match(outcomeOf(['ReadWriteOnce'], []), { kind: 'fits' });
   t.match(outcomeOf(['ReadWriteMany'], [silent]), { kind: 'fits' });
 });

@@ -255,7 +255,7 @@ t.test('alerts: each fault of a delivery is a condition that reveals no secret',
   });
   t.match(await answers.explain(subject, may(true)), {
     severity: 'error',
-    cause: /^AlertReceiver office: the server at url answered 401 Unauthorized$/,
+    cause: /^AlertReceiver office: the server in the setting "url" answered 401 Unauthorized$/,
     remedies: [{ text: 'Check the credentials in the Secret' }],
   });
   t.equal(await answers.explain(subject, may(false)), undefined);

@@ -21,7 +21,7 @@ t.test('alerts: a failure behind a proxy names the hop, and no part of the URL',
     t.match(await sent, { reason, message });
     t.notMatch(JSON.stringify(await sent), /hunter/);
   };
-  await expect(send('/good'), 'Untrusted', /^the server at url \(through the proxy/);
+  await expect(send('/good'), 'Untrusted', /^the server in the setting "url" \(through the proxy/);
   trustOnMachine(t, authority.certificatePem);
   t.match(await send('/good'), { dateMs: Number });
   await expect(send('/good', 'hunter2.other.test'), 'Untrusted', /certificate is valid for/);
@@ -29,7 +29,7 @@ t.test('alerts: a failure behind a proxy names the hop, and no part of the URL',
   await expect(send('/login'), 'Unreachable', /answered 407 .*\(no login for /);
   proxy.answer = 403;
   const fromProxy = new RegExp(
-    `^the proxy ${proxy.name}, on the way to the server at url, answered 403`,
+    `^the proxy ${proxy.name}, on the way to the server in the setting "url", answered 403`,
   );
   await expect(send('/good'), 'Unreachable', fromProxy);
 });

@@ -355,7 +355,10 @@ for (const [files, problem] of [
     plain(`helm: { values: { a: ["\${ .ClusterValues.b }"] } }`),
     /helm.values.a\[0]: .*valuesBySite/,
   ],
-  [plain(`helm: { values: { a: "\${ .ClusterName | upper }" } }`), /helm.values.a: of templates/],
+  [
+    plain(`helm: { values: { a: "\${ .ClusterName | upper }" } }`),
+    /helm.values.a: this template is not supported/,
+  ],
   [plain('namespaceLabels: { a: b }'), /name it in defaultNamespace/],
   [{ ...plain('helm: {}'), 'b.yaml': configMap('b').replace('kind', 'knd') }, /b.yaml: .*kind/],
   [plain('kustomize: { dir: gone }'), /gone: no such file/],

@@ -47,7 +47,12 @@ const STABLE_MS = 10_000;
  * deadline by at most this much.
  */
 const RECORD_MS = 30_000;
-const STAGED: Verdict = { state: 'Waiting', reason: 'Staged', message: 'it waits for its wave' };
+/** The hub does not tell a site why its assignment is staged, so the message names both causes. */
+const STAGED: Verdict = {
+  state: 'Waiting',
+  reason: 'Staged',
+  message: 'it waits for its wave, or for a Bundle in its dependsOn',
+};
 const READY: Verdict = { state: 'Ready', reason: 'Ready', message: 'all objects are ready' };
 
 /** True for the same revision and inputs, whatever the replicas. */

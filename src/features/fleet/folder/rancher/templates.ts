@@ -44,7 +44,7 @@ function turnText(text: string, path: string): string {
     const [, fallback = optionalLabel && ''] = DEFAULT.exec(filters.join('|')) ?? [];
     if (found === undefined || (filters.length > 0 && !DEFAULT.test(filters.join('|'))))
       throw new Error(
-        `${path}: of templates, Skein has .ClusterName and .ClusterLabels with get, index, default and quote; write valuesByLabel or valuesBySite, or for a plain \${...} set helm.disablePreProcess`,
+        `${path}: this template is not supported. A template may use only .ClusterName and .ClusterLabels, with the functions get, index, default and quote; use valuesByLabel or valuesBySite instead, or set helm.disablePreProcess if the \${...} is meant literally`,
       );
     const key = label ?? optionalLabel;
     const isAlone = action === text;
