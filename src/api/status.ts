@@ -272,7 +272,8 @@ export function toApiError(error: unknown): ApiError {
       return failure(
         503,
         'ServiceUnavailable',
-        noQuorum(error),
+        // That one node is out of reach says nothing about the quorum.
+        error.code === 'peer-unreachable' ? error.message : noQuorum(error),
         { retryAfterSeconds: RETRY_AFTER_SECONDS },
         error,
       );

@@ -18,6 +18,7 @@ import {
   type SessionRequest,
   TAG,
 } from './container-wire.ts';
+import { nameLostNode, nameSilentNode } from './name-node.ts';
 import { type TaggedFrame, Tunnel } from './tunnel.ts';
 import type { Mesh, PeerId } from './types.ts';
 
@@ -28,11 +29,11 @@ const OUTPUT_CHUNKS_MAX = 8;
 
 /**
  * Returns the ContainerStreams of `peer`. Its calls reject with the other side's error, or
- * peer-unreachable.
+ * peer-unreachable. Errors of the connection name the peer as `node`.
  */
-export function remoteContainerStreams(mesh: Mesh, peer: PeerId): ContainerStreams {
+export function remoteContainerStreams(mesh: Mesh, peer: PeerId, node: string): ContainerStreams {
   const open = (request: SessionRequest, signal: AbortSignal) =>
-    openSession(mesh, peer, request, signal);
+    openSession({ mesh, peer, node }, request, signal);
   return {
     async logs(target, options, signal) {
       const session = await open({ kind: 'logs', target, options }, signal);
@@ -54,15 +55,18 @@ export function remoteContainerStreams(mesh: Mesh, peer: PeerId): ContainerStrea
 }
 
 async function openSession(
-  mesh: Mesh,
-  peer: PeerId,
+  { mesh, peer, node }: { readonly mesh: Mesh; readonly peer: PeerId; readonly node: string },
   request: SessionRequest,
   signal: AbortSignal,
 ): Promise<RemoteSession> {
-  const stream = await mesh.openStream(peer, CONTAINER_PROTOCOL, {
-    deadlineMs: OPEN_DEADLINE_MS,
-    signal,
-  });
+  const stream = await mesh
+    .openStream(peer, CONTAINER_PROTOCOL, {
+      deadlineMs: OPEN_DEADLINE_MS,
+      signal,
+    })
+    .catch((error: unknown) => {
+      throw nameSilentNode(error, node);
+    });
   const tunnel = new Tunnel(stream);
   const onAbort = () => stream.abort(abortError(signal));
   signal.addEventListener('abort', onAbort, { once: true });
@@ -74,21 +78,23 @@ async function openSession(
     const first = (await frames.next()).value;
     if (first?.tag === TAG.failed) throw decodeFailure(first.payload);
     if (first?.tag !== TAG.opened) {
-      throw new SkeinError('stream-closed', `${peer} ended the session before it began`);
+      throw new SkeinError('stream-closed', `node "${node}" ended the session before it began`);
     }
   } catch (error) {
     stream.abort(error instanceof Error ? error : undefined);
     throw signal.aborted ? abortError(signal) : error;
   }
-  return new RemoteSession(tunnel, frames);
+  return new RemoteSession(tunnel, frames, node);
 }
 
 class RemoteSession {
   readonly #tunnel: Tunnel;
   readonly #frames: AsyncGenerator<TaggedFrame, void>;
+  readonly #node: string;
   #inputEnded = false;
 
-  constructor(tunnel: Tunnel, frames: AsyncGenerator<TaggedFrame, void>) {
+  constructor(tunnel: Tunnel, frames: AsyncGenerator<TaggedFrame, void>, node: string) {
+    this.#node = node;
     this.#tunnel = tunnel;
     this.#frames = frames;
   }
@@ -164,7 +170,7 @@ class RemoteSession {
       }
       return undefined;
     } catch (error) {
-      return error instanceof Error ? error : new Error(String(error));
+      return error instanceof Error ? nameLostNode(error, this.#node) : new Error(String(error));
     }
   }
 

@@ -353,7 +353,7 @@ function containerStreams({ core, config }: NodeContext, pods: PodsAgent) {
   return (nodeName: string) => {
     if (nodeName === config.nodeName) return pods.streams;
     const member = memberOfNode(core.store, nodeName);
-    return member && remoteContainerStreams(core.mesh, member.peer);
+    return member && remoteContainerStreams(core.mesh, member.peer, nodeName);
   };
 }
 

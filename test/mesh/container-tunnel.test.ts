@@ -112,7 +112,7 @@ async function setUp(t: Parameters<typeof startCluster>[0]) {
   if (!near || !far) throw new Error('two nodes');
   const node = new FakeNode();
   serveContainerStreams(far, node);
-  return { node, far, remote: remoteContainerStreams(near, far.self) };
+  return { node, far, remote: remoteContainerStreams(near, far.self, 'far') };
 }
 
 const exec = { command: ['cat'], stdin: true, stdout: true, stderr: true, tty: false };

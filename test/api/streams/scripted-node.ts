@@ -76,7 +76,9 @@ export type ScriptedPod = {
   readonly clock: VirtualClock;
   /** Resolves to the next stream that is opened in the pod. */
   next(): Promise<Script>;
-  webSocket(path: string, protocol: string): Promise<WebSocket>;
+  /** Stops the pod's node, if it is remote. */
+  stopNode(): Promise<void>;
+  webSocket(path: string, protocol: string, onMessage?: (data: Buffer) => void): Promise<WebSocket>;
   /** An upgraded connection. */
   spdy(path: string, protocol: string): Promise<Duplex>;
 };
@@ -98,11 +100,13 @@ export async function scriptedPod(t: Test, where: 'local' | 'remote'): Promise<S
       return { write, closeWrite, abort, input };
     },
   };
+  let stopNode = async () => {};
   if (where === 'remote') {
     const [near, far] = await startCluster(t, 2);
     if (!near || !far) throw new Error('two nodes');
     serveContainerStreams(far, streams);
-    streams = remoteContainerStreams(near, far.self);
+    streams = remoteContainerStreams(near, far.self, 'n1');
+    stopNode = () => far.stop();
   }
   const clock = new VirtualClock(Date.now());
   const server = await startServer(t, { clock, streamsFor: () => streams });
@@ -120,8 +124,10 @@ export async function scriptedPod(t: Test, where: 'local' | 'remote'): Promise<S
       await until(() => scripts.length > 0);
       return scripts.shift() as Script;
     },
-    async webSocket(path, protocol) {
+    stopNode,
+    async webSocket(path, protocol, onMessage) {
       const socket = new WebSocket(`wss://127.0.0.1:${port}${POD}${path}`, protocol, identity);
+      if (onMessage) socket.on('message', onMessage);
       await once(socket, 'open');
       return socket;
     },

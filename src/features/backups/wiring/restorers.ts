@@ -9,6 +9,7 @@ import type { LeaderHost, NodeBasics, NodeHost, NodeImages } from '../../../exte
 import { SkeinError } from '../../../lib/errors.ts';
 import { removeTree } from '../../../lib/linux/remove-tree.ts';
 import { peerOfNode, readAllNodes } from '../../../membership/members.ts';
+import { nameSilentNode } from '../../../mesh/name-node.ts';
 import { RESTORER } from '../../../resources/storage/restored-claims.ts';
 import { repositoryOf } from '../kinds/repository-of.ts';
 import type { Restore } from '../kinds/restore.ts';
@@ -67,7 +68,10 @@ export function restoreRoutes({ core, config, client }: NodeHost): ControlRoutes
       }
       const { node = config.nodeName } = await repositoryOf(client, spec);
       const peer = peerOfNode(core.store, node);
-      return { runs: await askPeer(core.mesh, LIST_RUNS, { peer, body: spec }) };
+      const runs = await askPeer(core.mesh, LIST_RUNS, { peer, body: spec }).catch((error) => {
+        throw nameSilentNode(error, node);
+      });
+      return { runs };
     },
   };
 }
