@@ -36,7 +36,8 @@ export async function startMember(
   const machine = new VersionedMachine(stateMachine, {
     levels: understood,
     product,
-    onLevel: (level) => components.logger.info({ level }, 'the cluster is at this feature level'),
+    onLevel: (featureLevel) =>
+      components.logger.info({ featureLevel }, 'the cluster is at this feature level'),
   });
   const initial = await recoverState(storage, machine, {
     self: mesh.self,

@@ -215,7 +215,7 @@ async function perform(
       );
     case 'detach':
       await deleteIfPresent(client, 'VolumeAttachment', step.attachment);
-      if (step.forced) logger.warn({ volume: name, node: nodeName }, 'force-detaching a volume');
+      if (step.forced) logger.warn({ volume: name, nodeName }, 'force-detaching a volume');
       return;
     case 'warn':
       return tell(

@@ -212,7 +212,10 @@ class NodeLifecycle {
     const { client, clock, logger } = this.#context;
     for (const node of this.#health.update(client.informer('Node').list(), clock.monotonicMs())) {
       const { step, cause } = this.#health.of(node) ?? {};
-      logger.info({ node, step, cause: cause?.detail }, 'the health of the node has changed');
+      logger.info(
+        { nodeName: node, step, cause: cause?.detail },
+        'the health of the node has changed',
+      );
       this.#reconciler.add(node);
     }
   }
@@ -223,7 +226,7 @@ class NodeLifecycle {
     const verdict = silent ? lost : 'heard';
     if (this.#verdicts.get(node) === verdict) return;
     this.#verdicts.set(node, verdict);
-    this.#context.logger.info({ node, verdict }, `the node is ${verdict}`);
+    this.#context.logger.info({ nodeName: node, verdict }, `the node is ${verdict}`);
     this.#reconciler.add(node);
   }
 
@@ -341,7 +344,7 @@ class NodeLifecycle {
     if (ready === findCondition(node, 'Ready')) return conditions;
     const reason = ready?.status === 'True' ? 'NodeReady' : 'NodeNotReady';
     events.event(subject, 'Normal', reason, `Node ${name} status is now: ${reason}`);
-    logger.info({ node: name, ready: ready?.status }, `node status is now ${reason}`);
+    logger.info({ nodeName: name, ready: ready?.status }, `node status is now ${reason}`);
     return conditions;
   }
 

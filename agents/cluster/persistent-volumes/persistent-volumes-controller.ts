@@ -265,7 +265,10 @@ class Binder {
     }
     await deleteIfPresent(client, 'PersistentVolume', volume);
     const node = nodeOfLocalVolume(volume);
-    logger.info({ volume: name, node }, 'forgot a volume whose node has left the cluster');
+    logger.info(
+      { volume: name, nodeName: node },
+      'forgot a volume whose node has left the cluster',
+    );
   }
 
   async #change(

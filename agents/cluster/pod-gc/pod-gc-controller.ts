@@ -133,7 +133,7 @@ async function reconcileNode(
   if (await getIfPresent(client, 'Node', { name: node })) {
     return { kind: 'retry', reason: 'the node exists, and the cache does not show it yet' };
   }
-  logger.info({ node, pods: pods.length }, 'removing pods of a node that does not exist');
+  logger.info({ nodeName: node, pods: pods.length }, 'removing pods of a node that does not exist');
   const options = { gracePeriodSeconds: 0, disruption: NODE_GONE };
   await inBatches(pods, (pod) => deleteIfPresent(client, 'Pod', pod, options));
   return { kind: 'done' };

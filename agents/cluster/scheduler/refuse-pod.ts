@@ -86,7 +86,7 @@ async function evict(
     if (outcome.status === 'rejected') throw outcome.reason;
   }
   const victims = preemption.victims.map((victim) => victim.key);
-  logger.info({ pod: info.key, node: preemption.node, victims }, 'preempted pods');
+  logger.info({ pod: info.key, nodeName: preemption.node, victims }, 'preempted pods');
 }
 
 /** The pod as the subject of an event. */

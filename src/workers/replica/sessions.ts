@@ -219,7 +219,8 @@ export class Sessions {
       held,
       send: (frame) => stream.send(encode(frame)),
       onFailure: (error) => {
-        if (!stream.closed.aborted) this.#components.log.error({ node, error }, 'a feed failed');
+        if (!stream.closed.aborted)
+          this.#components.log.error({ worker: node, error }, 'a feed failed');
         stream.abort();
       },
     });

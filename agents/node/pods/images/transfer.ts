@@ -150,7 +150,10 @@ export class Transfer {
       this.#problem = `${node}: ${messageOf(error)}`;
       // An overloaded node is alive: keep waiting.
       if (hasCode(error, 'overloaded')) this.#progressMs = clock.monotonicMs();
-      this.#deps.log.debug({ node, digest, error: messageOf(error) }, 'a blob transfer failed');
+      this.#deps.log.debug(
+        { nodeName: node, digest, error: messageOf(error) },
+        'a blob transfer failed',
+      );
       return false;
     } finally {
       this.#sources.ended(node, clock.monotonicMs(), how);

@@ -67,7 +67,7 @@ export class Reports {
     const { logger, signal } = this.#context;
     const report = await this.#ports.send(name, order, signal).catch((error: unknown) => {
       logger.debug(
-        { node: name, error: messageOf(error) },
+        { nodeName: name, error: messageOf(error) },
         'a node gave no report about its reboot',
       );
       return undefined;

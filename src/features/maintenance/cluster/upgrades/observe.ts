@@ -125,5 +125,6 @@ async function ask(context: Context, name: string, until?: string): Promise<Repl
  * `decideUpgrade` reports a node that stays unreachable.
  */
 function logSilence({ logger }: Context, node: string): (error: unknown) => undefined {
-  return (error) => void logger.debug({ node, reason: messageOf(error) }, 'a node did not answer');
+  return (error) =>
+    void logger.debug({ nodeName: node, reason: messageOf(error) }, 'a node did not answer');
 }
