@@ -1,4 +1,4 @@
-/** Explains a PersistentVolume by its claim, and by its copies if it is replicated. */
+/** Explains a PersistentVolume by its claim, its copies if it is replicated, or its deletion. */
 
 import type { Steps } from '../../../lib/event-loop/time-budget.ts';
 import type { PersistentVolume } from '../../../resources/generated/kinds.ts';
@@ -7,12 +7,15 @@ import type { Explainer, World } from '../common/explainer.ts';
 import { refTo, titleOf } from '../common/refs.ts';
 import { genericExplainer } from '../generic.ts';
 import { explainCopies, replicatedNameOf } from './copies.ts';
+import { failedDeletion, releasedVolumes } from './failed-deletion.ts';
 
 export const persistentVolumeExplainer: Explainer<PersistentVolume> = {
-  // Not listed in the overview, which already shows the ReplicatedVolume and the claim.
-  candidates: () => [],
-  mayHaveProblem: () => false,
+  // The overview shows a volume's other faults with the ReplicatedVolume or the claim.
+  candidates: (world) => releasedVolumes(world).filter((one) => failedDeletion(one, world)),
+  mayHaveProblem: () => true,
   *explain(volume, world) {
+    const undeleted = failedDeletion(volume, world);
+    if (undeleted) return diagnose(volume, undeleted);
     const name = replicatedNameOf(volume);
     const found = yield* explainCopies(name, `${titleOf(volume)} is replicated`, world);
     const ofClaim = found && isFault(found) ? undefined : yield* explainByClaim(volume, world);
