@@ -58,14 +58,23 @@ export function usesKubeconfig(
   return !isOfThisNode && existsSync(join(homedir(), '.kube', 'config'));
 }
 
-/** For a command that always needs kubectl: on a node it runs as that node's administrator. */
+/**
+ * For a command that always needs kubectl: on a replica it runs as that node's administrator.
+ * Rejects with config-invalid on a worker, which has no such credentials.
+ */
 export async function kubectlFlagsOf(
   command: Command,
   flags = command.opts<AccessFlags>(),
 ): Promise<KubeconfigFlags> {
   if (usesKubeconfig(command, { flags })) return flags;
-  const { dataPaths } = await import('../data-directory/data-dir.ts');
-  return { kubeconfig: dataPaths(flags.dataDir).adminKubeconfig };
+  const { dataPaths, onlyOnReplicas, readNodeFile } = await import('../data-directory/data-dir.ts');
+  const { adminKubeconfig, cluster } = dataPaths(flags.dataDir);
+  if (!existsSync(adminKubeconfig)) {
+    // If this file is unreadable too, the caller reports the missing kubeconfig.
+    const file = await readNodeFile(cluster).catch(() => undefined);
+    if (file?.role === 'worker') throw new SkeinError('config-invalid', onlyOnReplicas(file));
+  }
+  return { kubeconfig: adminKubeconfig };
 }
 
 /** True if this user may open the control socket in the data directory. */

@@ -97,20 +97,21 @@ async function load(path: string, { dataDir, allNodes = false }: Loading): Promi
       names.map((name) => copyToNode(socket, node, { name, loaded: images?.[name] })),
     ),
   );
-  for (const [text, same] of Map.groupBy(copies, (copy) => copy?.warning)) {
-    if (text) sayAside(`skein: warning: ${same.map((copy) => copy?.node).join(', ')}: ${text}`);
+  for (const [text, same] of Map.groupBy(copies, (copy) => copy.warning)) {
+    if (text) sayAside(`skein: warning: ${same.map((copy) => copy.node).join(', ')}: ${text}`);
   }
-  if (!copies.includes(undefined)) return;
-  const text = 'not every node has the images; the others bring them when a pod needs them';
+  const lacking = new Set(copies.flatMap((copy) => (copy.hasFailed ? copy.node : [])));
+  if (lacking.size === 0) return;
+  const text = `not all images were copied to ${[...lacking].join(', ')}; run this again later. Until then, a node fetches a missing image from another node when a pod needs it`;
   throw new SkeinError('remote-failed', text);
 }
 
-/** Copies an image to a node; returns undefined after printing an error. */
+/** Copies an image to a node; prints the error if that fails. */
 async function copyToNode(
   socket: string,
   node: string,
   order: TakeOrder,
-): Promise<(Taken & { readonly node: string }) | undefined> {
+): Promise<Partial<Taken> & { readonly node: string; readonly hasFailed?: true }> {
   try {
     const body = { ...order, node };
     const deadlineMs = SPREAD_DEADLINE_MS;
@@ -124,7 +125,7 @@ async function copyToNode(
     return { ...taken, node };
   } catch (error) {
     sayAside(`skein: ${node}: ${messageOf(error)}`);
-    return undefined;
+    return { node, hasFailed: true };
   }
 }
 
@@ -140,7 +141,7 @@ async function remove(names: readonly string[], dataDir: string): Promise<void> 
     for (const one of nodes) {
       if ('error' in one) {
         problems.push(
-          `${one.node} may still have ${name} (${one.error}): run this again when it is up and upgraded`,
+          `${one.node} may still have ${name} (${one.error}); run this again when ${one.node} works`,
         );
       } else if (one.removal === 'removed') say(`${one.node}: removed ${name}`);
       else if (one.removal === 'in-use')

@@ -79,7 +79,7 @@ await t.test(
     await waitFor('gzip', async () => (await files()) === '600 0.log.gz\n600 record.json\n');
     t.match(await onWorker(`cat ${KEPT}/*/record.json`), /"namespaceUid"/);
     const onTheWorker = await cluster.tryOnHost(WORKER, [SKEIN, 'logs']);
-    t.match(onTheWorker, { code: 1, stderr: 'run this as root on a replica' });
+    t.match(onTheWorker, { code: 1, stderr: 'run this command on a replica' });
     await cluster.kill(WORKER);
     await cluster.onHost(WORKER, [SKEIN, 'uninstall', '--yes', '--keep-data']);
     t.match(await files(), /0\.log\.gz/, 'they are among the data that --keep-data keeps');
