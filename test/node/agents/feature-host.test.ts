@@ -5,7 +5,8 @@ import { createLocalStore } from '../../support/local-store.ts';
 
 t.test("feature host: the pods' read barrier fails on a node that is cut off", async (t) => {
   let why: string | undefined;
-  const context = { core: { inbox: { serve() {} }, store: createLocalStore() } };
+  const config = { containerRuntimeEndpoint: '' };
+  const context = { core: { inbox: { serve() {} }, store: createLocalStore() }, config };
   const sources = { agentDeps: {}, created: { pods: {} }, cutOff: () => why };
   const { pods } = nodeHost(context as unknown as NodeBasics, sources as never);
   await t.resolves(pods.readBarrier({ deadlineMs: 1000 }));

@@ -3,10 +3,10 @@
  */
 
 import type { NodeAgent } from '../../../../agents/node/common/node-agent.ts';
+import { parseMessage } from '../../../actors/messages/message.ts';
 import { readBytes, serveBytes } from '../../../extension/byte-stream.ts';
 import type { ImagesOfNode, LeaderHost, NodeHost } from '../../../extension/host.ts';
 import { SkeinError } from '../../../lib/errors.ts';
-import { expectValid } from '../../../lib/schema.ts';
 import { memberOfPeer, peerOfNode, readMembers } from '../../../membership/members.ts';
 import { createBackupsAgent } from '../node/backups/backups-agent.ts';
 import type { BackupHost, ClusterState } from '../node/backups/ports.ts';
@@ -70,7 +70,7 @@ export function backupNodesOf(
       if (!isReplica && message.kind === 'perform' && 'access' in message.task)
         throw new SkeinError('not-admitted', "only a replica gets the repository's password");
       const report = await orders.send(BACKUP_ORDER, { node, body: message }, leadership);
-      if (!isReplica) expectValid(WORKER_REPORT, report, `the report of ${node}`);
+      if (!isReplica) parseMessage(WORKER_REPORT, report, `the report of ${node}`);
       return report;
     },
   };

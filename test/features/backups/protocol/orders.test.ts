@@ -183,13 +183,16 @@ t.test('backup and restore orders: a node of release 0.4.0 gets them as it expec
 
 t.test('backup and restore orders: a malformed one is refused', async (t) => {
   const { backups, restorers, fromOldLeader, commands } = await startScene(t);
-  const malformedAt = (path: string) => ({ code: 'data-damaged', message: `malformed at ${path}` });
+  const malformedAt = (path: string) => ({
+    code: 'message-invalid',
+    message: `malformed at ${path}`,
+  });
   const misnamed = preHook('freeze', 'Not a window');
   await t.rejects(backups.send('w', misnamed, SCOPE), malformedAt('task.window'));
   await t.rejects(fromOldLeader('backups.order', misnamed), malformedAt('task.window'));
   const incomplete = { ...CHOOSE_RUN, task: { kind: 'image' } } as RestoreOrder;
   await t.rejects(restorers.send('w', incomplete, SCOPE), malformedAt('task.image'));
-  await t.rejects(fromOldLeader('restores.cancel', 7), { code: 'data-damaged' });
+  await t.rejects(fromOldLeader('restores.cancel', 7), { code: 'message-invalid' });
   t.strictSame(commands, []);
 });
 
@@ -206,10 +209,12 @@ t.test('backup and restore orders: a worker reports no more than its own part', 
   const hook = () => backups.send('old-worker', preHook('freeze'), SCOPE);
   former.answer = { kind: 'failed', message: 'it broke', isFinal: false };
   t.strictSame(await hook(), former.answer);
-  for (const more of [{ saved: { snapshot: 'a', bytes: 1 } }, { kept: [] }, { constructor: 1 }]) {
+  for (const more of [{ saved: { snapshot: 'a', bytes: 1 } }, { kept: [] }]) {
     former.answer = { kind: 'done', ...more };
-    await t.rejects(hook(), { code: 'data-damaged' }, Object.keys(more).join());
+    await t.rejects(hook(), { code: 'message-invalid' }, Object.keys(more).join());
   }
+  former.answer = { kind: 'done', constructor: 1 };
+  t.strictSame(await hook(), { kind: 'done' }, 'a field that no node may report is dropped');
   former.answer = { state: 'working', fault: { reason: 'Fine', message: 'fine', status: 'True' } };
-  await t.rejects(restorers.send('old-worker', CHOOSE_RUN, SCOPE), { code: 'data-damaged' });
+  await t.rejects(restorers.send('old-worker', CHOOSE_RUN, SCOPE), { code: 'message-invalid' });
 });
