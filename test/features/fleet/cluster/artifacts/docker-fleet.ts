@@ -26,6 +26,7 @@ import { startClusterImages } from '../../../../../src/node/agents/cluster-image
 import type { NodeContext } from '../../../../../src/node/context.ts';
 import { startCluster } from '../../../../mesh/support.ts';
 import { type DaemonName, startDockerd } from '../../../../support/dockerd.ts';
+import { inboxOn } from '../../../../support/inbox.ts';
 import { ARCHITECTURE, layeredImage } from '../../../../support/layered-image.ts';
 import { createLocalStore } from '../../../../support/local-store.ts';
 import { leaderOn, receiverOn } from '../../../../support/orders.ts';
@@ -52,7 +53,7 @@ async function startNode(t: Test, daemon: DaemonName, core: Parameters<typeof le
   const dockerd = await startDockerd({ daemon });
   t.teardown(() => dockerd.stop());
   const context = {
-    core,
+    core: { ...core, inbox: inboxOn(core.mesh) },
     ...(await openRuntime({ name: 'docker', socketPath: dockerd.socketPath })),
     config: { nodeName: daemon },
     paths: { root: dockerd.directory, images: `${dockerd.directory}/images` },
