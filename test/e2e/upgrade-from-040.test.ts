@@ -6,9 +6,13 @@
 import t, { type Test } from 'tap';
 import type { VolumeLab } from './replicated-volumes/volume-lab.ts';
 import { waitFor } from './support/cluster.ts';
+import { idle } from './support/pods.ts';
 import { SKEIN } from './support/program.ts';
 import type { MixedCluster } from './upgrade/mixed-cluster.ts';
 import { testTakeOver } from './upgrade/take-over.ts';
+
+/** The replica that still runs the release during `checkMixedNodes`. */
+const OLD_REPLICA = 'node1';
 
 await testTakeOver(t, {
   release: '0.4.0',
@@ -24,13 +28,19 @@ async function checkMixedFleet(t: Test, upgraded: MixedCluster, old: MixedCluste
   await t.rejects(upgraded.skein('fleet', 'rotate', 'site'), /hub would not know a new key/);
 }
 
-/** The verdict on kube-dns needs a probe from each node with pods, such as the old worker. */
-async function checkMixedNodes(t: Test, { cluster }: VolumeLab, host: string): Promise<void> {
+/**
+ * The verdict on kube-dns needs a probe from each trusted node with pods. The scheduler may have
+ * left the old replica without a pod, so this function binds one to that replica.
+ */
+async function checkMixedNodes(t: Test, lab: VolumeLab, host: string): Promise<void> {
+  const spec = { nodeName: OLD_REPLICA, terminationGracePeriodSeconds: 1, containers: [idle()] };
+  await lab.apply({ apiVersion: 'v1', kind: 'Pod', metadata: { name: 'client' }, spec });
   const command = [SKEIN, 'why', 'service/kube-dns', '-n', 'kube-system', '-o', 'json'];
   const { code } = await waitFor('the older release to be named', async () => {
-    const output = await cluster.tryOnHost(host, command);
+    const output = await lab.cluster.tryOnHost(host, command);
     if (JSON.parse(output.stdout).cause.includes('runs an older release')) return output;
     throw new Error(output.stdout);
   });
   t.equal(code, 0, 'nodes that make no probes do not fail skein why');
+  await lab.kubectl('delete', 'pod', 'client');
 }
