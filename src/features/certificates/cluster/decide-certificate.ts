@@ -1,6 +1,6 @@
 /** Decides the hosts of a certificate, whether it is due, and its conditions. Pure. */
 
-import { isWithin } from '../../../../agents/cluster/common/rfc2136/for-features.ts';
+import { isWithin } from '../../../../agents/cluster/common/rfc2136/names.ts';
 import { issuerAskedBy } from '../../../../agents/common/routing/issuance/names.ts';
 import type { SecretRequest } from '../../../../agents/common/routing/issuance/secret-requests.ts';
 import { wildcardOf } from '../../../../agents/common/routing/model.ts';

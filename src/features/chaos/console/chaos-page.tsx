@@ -1,28 +1,23 @@
 /** Chaos experiments as they run, each with its effect and a button that stops it. */
 
-import type { KubeObject, Live } from '../../../console/for-features.ts';
-import {
-  Age,
-  Badge,
-  Button,
-  Command,
-  Empty,
-  hasCode,
-  kindOf,
-  Loaded,
-  messageOf,
-  namespace,
-  ObjectLink,
-  Page,
-  refOf,
-  TimeLeft,
-  toast,
-  useCan,
-  useList,
-} from '../../../console/for-features.ts';
+import { useCan } from '../../../console/api/access.ts';
+import { kindOf } from '../../../console/api/discovery.ts';
+import { hasCode, messageOf } from '../../../console/api/errors.ts';
+import { useList } from '../../../console/api/live.ts';
+import { refOf } from '../../../console/api/refs.ts';
+import type { KubeObject, Live } from '../../../console/api/types.ts';
 import { patch } from '../../../console/objects/actions/patches.ts';
 import { Card, PlainTable } from '../../../console/objects/common/card.tsx';
 import { useTask } from '../../../console/objects/common/task.tsx';
+import { Age, TimeLeft } from '../../../console/ui/age.tsx';
+import { Badge } from '../../../console/ui/badge.tsx';
+import { Button } from '../../../console/ui/button.tsx';
+import { Command } from '../../../console/ui/command.tsx';
+import { namespace } from '../../../console/ui/location.ts';
+import { ObjectLink } from '../../../console/ui/object-link.tsx';
+import { Page } from '../../../console/ui/page.tsx';
+import { Empty, Loaded } from '../../../console/ui/states.tsx';
+import { toast } from '../../../console/ui/toast.tsx';
 import type { ChaosStatus, Experiment } from '../kinds/status.ts';
 import {
   describeCounter,

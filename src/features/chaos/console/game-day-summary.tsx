@@ -1,9 +1,14 @@
 /** A GameDay's plot and faults as it runs, and the runs of the same Schedule, file or workload. */
 
 import { type ComponentChild, h } from 'preact';
-import type { KubeObject } from '../../../console/for-features.ts';
-import { Age, Badge, Loaded, ObjectLink, refOf, useList } from '../../../console/for-features.ts';
+import { useList } from '../../../console/api/live.ts';
+import { refOf } from '../../../console/api/refs.ts';
+import type { KubeObject } from '../../../console/api/types.ts';
 import { Card, PlainTable } from '../../../console/objects/common/card.tsx';
+import { Age } from '../../../console/ui/age.tsx';
+import { Badge } from '../../../console/ui/badge.tsx';
+import { ObjectLink } from '../../../console/ui/object-link.tsx';
+import { Loaded } from '../../../console/ui/states.tsx';
 import type { GameDay, GameDayStatus, StepStatus } from '../kinds/game-day.ts';
 import { formatOffset, plotOf } from '../plots/game-day.ts';
 import type { Shape } from '../plots/shape.ts';

@@ -1,8 +1,10 @@
 /** The last lines of the containers that ended during a GameDay, for viewers who may read logs. */
 
-import { Loaded, useCan, useRequest } from '../../../console/for-features.ts';
+import { useCan } from '../../../console/api/access.ts';
+import { useRequest } from '../../../console/api/live.ts';
 import { Card } from '../../../console/objects/common/card.tsx';
 import { printable } from '../../../console/streams/log-buffer.ts';
+import { Loaded } from '../../../console/ui/states.tsx';
 import type { EndedReport } from '../../../contracts/last-lines.ts';
 import type { GameDay, GameDayStatus } from '../kinds/game-day.ts';
 import { caveatsOf, endedPath, headingOf } from '../plots/last-lines.ts';

@@ -1,6 +1,7 @@
 /** Experiments, and the objects that start them, as rows of the chaos page. Pure. */
 
-import type { KindRef, KubeObject, Tone } from '../../../console/for-features.ts';
+import type { KindRef, KubeObject } from '../../../console/api/types.ts';
+import type { Tone } from '../../../console/ui/tone.ts';
 import type { GameDay } from '../kinds/game-day.ts';
 import type { Schedule } from '../kinds/schedule.ts';
 import type { Experiment, RunVerdict } from '../kinds/status.ts';

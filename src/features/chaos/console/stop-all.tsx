@@ -1,7 +1,11 @@
 /** `skein chaos stop` as a button. Unlike the stop of one experiment, it needs no quorum. */
 
-import { Button, messageOf, request, toast, useCan } from '../../../console/for-features.ts';
+import { useCan } from '../../../console/api/access.ts';
+import { messageOf } from '../../../console/api/errors.ts';
+import { request } from '../../../console/api/request.ts';
 import { useTask } from '../../../console/objects/common/task.tsx';
+import { Button } from '../../../console/ui/button.tsx';
+import { toast } from '../../../console/ui/toast.tsx';
 import type { ChaosStopReport } from '../protocol/chaos-stop.ts';
 
 export function StopAll() {

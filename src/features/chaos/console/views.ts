@@ -1,8 +1,8 @@
 /** What chaos adds to the console. */
 
-import type { FeatureViews } from '../../../console/for-features.ts';
-import { lazy } from '../../../console/for-features.ts';
+import type { FeatureViews } from '../../../console/extension.ts';
 import { valueAt } from '../../../console/objects/common/values.ts';
+import { lazy } from '../../../console/ui/lazy.tsx';
 
 export const views: FeatureViews = {
   pages: [

@@ -4,13 +4,11 @@
  */
 
 import { forbidden, tooLong } from '../../../resources/common/field-errors.ts';
-import type { SchemaNode } from '../../../resources/custom/for-features.ts';
-import {
-  applyDefaults,
-  compileSchema,
-  validateValue,
-} from '../../../resources/custom/for-features.ts';
+import { applyDefaults } from '../../../resources/custom/defaults.ts';
 import { prune } from '../../../resources/custom/prune.ts';
+import { compileSchema } from '../../../resources/custom/schema.ts';
+import { validateValue } from '../../../resources/custom/validate.ts';
+import type { SchemaNode } from '../../../resources/schema-types.ts';
 import type { FieldError } from '../../../resources/types.ts';
 import { specSchemaOf } from './declarations.ts';
 import { validateDuration } from './duration.ts';

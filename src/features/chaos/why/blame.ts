@@ -1,6 +1,6 @@
 /** Decides whether an experiment accounts for the failure of its target. Pure. */
 
-import type { Diagnosis } from '../../../diagnostics/why/for-features.ts';
+import type { Diagnosis } from '../../../diagnostics/why/common/explainer.ts';
 import type { NodeAction } from '../kinds/schemas/node-chaos.ts';
 import type { AnyExperiment } from './experiment.ts';
 

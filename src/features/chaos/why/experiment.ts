@@ -2,17 +2,17 @@
 
 import type { Remedy } from '../../../contracts/diagnostics.ts';
 import { kubectl, patching } from '../../../diagnostics/why/common/commands.ts';
-import { countOf, listOf, refOf, titleOf } from '../../../diagnostics/why/common/refs.ts';
-import type { Explainer, World } from '../../../diagnostics/why/for-features.ts';
 import {
   diagnose,
   type Finding,
   fine,
-  genericExplainer,
   isNew,
   unknown,
-  warningsOf,
-} from '../../../diagnostics/why/for-features.ts';
+} from '../../../diagnostics/why/common/diagnosis.ts';
+import type { Explainer, World } from '../../../diagnostics/why/common/explainer.ts';
+import { warningsOf } from '../../../diagnostics/why/common/lookups.ts';
+import { countOf, listOf, refOf, titleOf } from '../../../diagnostics/why/common/refs.ts';
+import { genericExplainer } from '../../../diagnostics/why/generic.ts';
 import { findCondition } from '../../../resources/common/conditions.ts';
 import {
   CHAOS_KINDS,

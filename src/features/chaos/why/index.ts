@@ -1,6 +1,6 @@
 /** What chaos adds to `skein why`. */
 
-import type { WhyExtension } from '../../../diagnostics/why/for-features.ts';
+import type { WhyExtension } from '../../../diagnostics/why/common/explainer.ts';
 import { EXPERIMENT_EXPLAINERS } from './experiment.ts';
 import { withNodeChaos, withPodChaos, withServiceChaos } from './targets.ts';
 import { VERDICT_EXPLAINERS } from './verdict.ts';

@@ -2,9 +2,10 @@
 
 import { isPodReady } from '../../../../agents/cluster/common/pods.ts';
 import { matchesLabels } from '../../../../agents/cluster/common/selector-index.ts';
+import { isFault } from '../../../diagnostics/why/common/diagnosis.ts';
+import type { Diagnosis, Explainer, World } from '../../../diagnostics/why/common/explainer.ts';
 import { countOf, refOf, titleOf } from '../../../diagnostics/why/common/refs.ts';
-import type { Diagnosis, Explainer, World } from '../../../diagnostics/why/for-features.ts';
-import { groupPods, isFault } from '../../../diagnostics/why/for-features.ts';
+import { groupPods } from '../../../diagnostics/why/common/selected-pods.ts';
 import type { Steps } from '../../../lib/event-loop/time-budget.ts';
 import type { Node, Pod, Service } from '../../../resources/generated/kinds.ts';
 import type { KubeObject } from '../../../resources/types.ts';

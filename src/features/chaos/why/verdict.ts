@@ -5,16 +5,16 @@
 
 import type { Remedy } from '../../../contracts/diagnostics.ts';
 import { kubectl, shell } from '../../../diagnostics/why/common/commands.ts';
-import { refOf, titleOf } from '../../../diagnostics/why/common/refs.ts';
-import type { Explainer, World } from '../../../diagnostics/why/for-features.ts';
 import {
   diagnose,
   type Finding,
   fine,
-  genericExplainer,
   isFault,
   unknown,
-} from '../../../diagnostics/why/for-features.ts';
+} from '../../../diagnostics/why/common/diagnosis.ts';
+import type { Explainer, World } from '../../../diagnostics/why/common/explainer.ts';
+import { refOf, titleOf } from '../../../diagnostics/why/common/refs.ts';
+import { genericExplainer } from '../../../diagnostics/why/generic.ts';
 import { isConditionTrue } from '../../../resources/common/conditions.ts';
 import type { KubeObject } from '../../../resources/types.ts';
 import type { GameDay } from '../kinds/game-day.ts';

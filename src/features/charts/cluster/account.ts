@@ -3,7 +3,7 @@
  * tenant can mount it (see "Confinement" in the README).
  */
 
-import type { Writer } from '../../../../agents/common/manifests/for-features.ts';
+import type { Writer } from '../../../../agents/common/manifests/object-api.ts';
 import { createUnlessPresent, deleteIfPresent } from '../../../../agents/common/writes.ts';
 import { isNamespaceTerminating } from '../../../client/errors.ts';
 import type { Client } from '../../../client/types.ts';

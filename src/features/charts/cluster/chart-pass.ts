@@ -1,7 +1,8 @@
 /** What the parts of the controller know of one chart during one reconcile. */
 
-import type { ApplierComponents, Owner } from '../../../../agents/common/manifests/for-features.ts';
 import type { IgnoreRule } from '../../../../agents/common/manifests/ignored-fields.ts';
+import type { ApplierComponents } from '../../../../agents/common/manifests/object-writer.ts';
+import type { Owner } from '../../../../agents/common/manifests/ownership.ts';
 import type { ChartSecrets } from './chart-secrets.ts';
 import type { ChartWriter } from './chart-writer.ts';
 import type { ChartFacts } from './decide-chart.ts';

@@ -1,12 +1,8 @@
 /** Repairs the live objects of one revision of a release, and checks their health. */
 
+import { Applier } from '../../../../agents/common/manifests/applier.ts';
 import { asksForNoRepair } from '../../../../agents/common/manifests/directives.ts';
 import type { ManifestObject } from '../../../../agents/common/manifests/documents.ts';
-import type {
-  ApplierComponents,
-  ObjectName,
-} from '../../../../agents/common/manifests/for-features.ts';
-import { Applier } from '../../../../agents/common/manifests/for-features.ts';
 import {
   annotatedPaths,
   type IgnoreRule,
@@ -15,6 +11,8 @@ import {
   withoutIgnoredDrift,
 } from '../../../../agents/common/manifests/ignored-fields.ts';
 import { holdersOfData, isDataKind, objectAt } from '../../../../agents/common/manifests/kept.ts';
+import type { ObjectName } from '../../../../agents/common/manifests/object-api.ts';
+import type { ApplierComponents } from '../../../../agents/common/manifests/object-writer.ts';
 import { ApiError, isConflict, isForbidden, isTransient } from '../../../client/errors.ts';
 import { findTrouble, type Trouble, whyUnready } from '../../../extension/releases/health.ts';
 import { messageOf } from '../../../lib/errors.ts';

@@ -1,7 +1,7 @@
 /** Runs helm for one attempt, and records a failure in the HelmChart's status. */
 
-import type { PruneDelay } from '../../../../agents/common/manifests/for-features.ts';
 import { namesOf } from '../../../../agents/common/manifests/large-removal.ts';
+import type { PruneDelay } from '../../../../agents/common/manifests/prune-delay.ts';
 import { isTransient } from '../../../client/errors.ts';
 import type { Clock } from '../../../lib/clock.ts';
 import { hasCode } from '../../../lib/errors.ts';

@@ -3,7 +3,7 @@
  * documents only the type and the name can be read.
  */
 
-import type { ObjectApi, ObjectName } from '../../../../agents/common/manifests/for-features.ts';
+import type { ObjectApi, ObjectName } from '../../../../agents/common/manifests/object-api.ts';
 import { splitDocuments } from '../../../lib/yaml-documents.ts';
 import type { KubeObject } from '../../../resources/types.ts';
 

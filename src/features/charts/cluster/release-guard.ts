@@ -5,13 +5,13 @@
  */
 
 import type { ManifestObject } from '../../../../agents/common/manifests/documents.ts';
-import type { Owner } from '../../../../agents/common/manifests/for-features.ts';
 import {
   HELM_POLICY,
   holdersOfData,
   objectAt,
   type Reader,
 } from '../../../../agents/common/manifests/kept.ts';
+import type { Owner } from '../../../../agents/common/manifests/ownership.ts';
 import { planRemoval, type RemovalPlan } from '../../../../agents/common/manifests/pruner.ts';
 import type { History, ReleaseHook, ReleaseRecord, ReleaseRevision } from './history.ts';
 import { documentsOf, nameOf } from './record-documents.ts';

@@ -7,19 +7,16 @@ import {
   CLUSTER_FENCE,
   type ControllerContext,
 } from '../../../../agents/cluster/common/controller.ts';
-import type { ObjectApi, Writer } from '../../../../agents/common/manifests/for-features.ts';
-import {
-  DRIFT_DELAY_MS,
-  DriftWatch,
-  Owner,
-  PruneDelay,
-  watchSources,
-} from '../../../../agents/common/manifests/for-features.ts';
+import { DRIFT_DELAY_MS, DriftWatch } from '../../../../agents/common/manifests/drift-watch.ts';
 import {
   IGNORE_RULES_ANNOTATION,
   type IgnoreRule,
   parseIgnoreRules,
 } from '../../../../agents/common/manifests/ignored-fields.ts';
+import type { ObjectApi, Writer } from '../../../../agents/common/manifests/object-api.ts';
+import { Owner } from '../../../../agents/common/manifests/ownership.ts';
+import { PruneDelay } from '../../../../agents/common/manifests/prune-delay.ts';
+import { watchSources } from '../../../../agents/common/manifests/source-watch.ts';
 import { getIfPresent } from '../../../../agents/common/writes.ts';
 import { isConflict, isTransient } from '../../../client/errors.ts';
 import { formatKey, keyOf, parseKey } from '../../../client/keys.ts';

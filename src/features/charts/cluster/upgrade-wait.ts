@@ -4,8 +4,8 @@
  * only for a release with such a claim.
  */
 
-import type { ObjectName } from '../../../../agents/common/manifests/for-features.ts';
 import { objectAt } from '../../../../agents/common/manifests/kept.ts';
+import type { ObjectName } from '../../../../agents/common/manifests/object-api.ts';
 import { sleep } from '../../../lib/async.ts';
 import type { Clock } from '../../../lib/clock.ts';
 import { messageOf } from '../../../lib/errors.ts';

@@ -1,7 +1,8 @@
 /** Explains a HelmChart by its condition, and by the objects that its release lacks. */
 
-import type { WhyExtension } from '../../../diagnostics/why/for-features.ts';
-import { healthExplainer, withMissingEntries } from '../../../diagnostics/why/for-features.ts';
+import type { WhyExtension } from '../../../diagnostics/why/common/explainer.ts';
+import { withMissingEntries } from '../../../diagnostics/why/missing-entries.ts';
+import { healthExplainer } from '../../../diagnostics/why/own-kinds.ts';
 import { RELEASE_NAME } from '../../../resources/foreign/helm-releases.ts';
 
 export const why: WhyExtension = {

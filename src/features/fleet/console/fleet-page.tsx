@@ -4,16 +4,16 @@
  */
 
 import { useMemo } from 'preact/hooks';
-import { Command, Empty, Loaded, Page, useParam } from '../../../console/for-features.ts';
-import type { Row } from '../../../console/tables/for-features.ts';
-import {
-  Filters,
-  Grid,
-  LiveTable,
-  type TableData,
-  useTable,
-  useView,
-} from '../../../console/tables/for-features.ts';
+import { Filters } from '../../../console/tables/filters.tsx';
+import { Grid } from '../../../console/tables/grid.tsx';
+import { LiveTable } from '../../../console/tables/live-table.tsx';
+import type { Row } from '../../../console/tables/rows.ts';
+import { type TableData, useTable } from '../../../console/tables/use-table.ts';
+import { useView } from '../../../console/tables/use-view.ts';
+import { Command } from '../../../console/ui/command.tsx';
+import { useParam } from '../../../console/ui/location.ts';
+import { Page } from '../../../console/ui/page.tsx';
+import { Empty, Loaded } from '../../../console/ui/states.tsx';
 import { Tabs } from '../../../console/ui/tabs.tsx';
 import './fleet.css';
 

@@ -1,7 +1,9 @@
 /** What a Site has reported, and where a Bundle has failed. */
 
-import { Age, Badge, ObjectLink, StatusBadge } from '../../../console/for-features.ts';
 import { Card, PlainTable } from '../../../console/objects/common/card.tsx';
+import { Age } from '../../../console/ui/age.tsx';
+import { Badge, StatusBadge } from '../../../console/ui/badge.tsx';
+import { ObjectLink } from '../../../console/ui/object-link.tsx';
 import type { Bundle } from '../kinds/bundle.ts';
 import type { Site } from '../kinds/site.ts';
 

@@ -1,8 +1,11 @@
 /** What a fleet adds to the console. */
 
 import { h } from 'preact';
-import type { FeatureViews } from '../../../console/for-features.ts';
-import { collectionPath, kindOf, lazy, useCan, useRequest } from '../../../console/for-features.ts';
+import { useCan } from '../../../console/api/access.ts';
+import { collectionPath, kindOf } from '../../../console/api/discovery.ts';
+import { useRequest } from '../../../console/api/live.ts';
+import type { FeatureViews } from '../../../console/extension.ts';
+import { lazy } from '../../../console/ui/lazy.tsx';
 import type { Bundle } from '../kinds/bundle.ts';
 import type { Site } from '../kinds/site.ts';
 import { BundleFailures, SiteReports } from './summary.tsx';

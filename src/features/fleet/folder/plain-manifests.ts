@@ -2,11 +2,9 @@
 
 import { basename, dirname, join } from 'node:path';
 import { SKIP } from '../../../../agents/common/manifests/read/file-names.ts';
-import {
-  applyJsonPatch,
-  applyMergePatch,
-  applyStrategicMerge,
-} from '../../../api/patch/for-features.ts';
+import { applyJsonPatch } from '../../../api/patch/json-patch.ts';
+import { applyMergePatch } from '../../../api/patch/merge-patch.ts';
+import { applyStrategicMerge } from '../../../api/patch/strategic-merge.ts';
 import { decodeText } from '../../../lib/decode-text.ts';
 import { messageOf, SkeinError } from '../../../lib/errors.ts';
 import { isRecord } from '../../../lib/is-record.ts';

@@ -7,11 +7,9 @@ import { didYouMean } from '../../../lib/near-miss.ts';
 import { readYaml } from '../../../lib/read-yaml.ts';
 import { fieldErrorText } from '../../../resources/common/field-errors.ts';
 import { type LabelOperator, parseLabelSelector } from '../../../resources/common/labels.ts';
-import {
-  applyDefaults,
-  compileSchema,
-  validateValue,
-} from '../../../resources/custom/for-features.ts';
+import { applyDefaults } from '../../../resources/custom/defaults.ts';
+import { compileSchema } from '../../../resources/custom/schema.ts';
+import { validateValue } from '../../../resources/custom/validate.ts';
 import {
   anyObject,
   flag,

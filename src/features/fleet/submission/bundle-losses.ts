@@ -3,7 +3,7 @@
  * because a site stays healthy when its objects are deleted.
  */
 
-import type { Located } from '../../../../agents/common/manifests/for-features.ts';
+import type { Located } from '../../../../agents/common/manifests/applications.ts';
 import { sameJson } from '../../../resources/common/equality.ts';
 import { confirmationsOf, REMOVAL_HELD } from '../../../resources/common/removal.ts';
 import { canonicalName } from '../../../resources/core/pod/image-name.ts';

@@ -1,12 +1,12 @@
 /** Lets `skein fleet apply` render a Bundle as a site will. */
 
 import { hash } from 'node:crypto';
+import type { Located } from '../../../../agents/common/manifests/applications.ts';
 import { absentScaleTargets } from '../../../../agents/common/manifests/contested-fields.ts';
 import {
   type ManifestObject,
   parseManifest,
 } from '../../../../agents/common/manifests/documents.ts';
-import type { Located } from '../../../../agents/common/manifests/for-features.ts';
 import { ARGO_HOOK, ARGO_WAVE } from '../../../../agents/common/manifests/hooks.ts';
 import { decodeDocument as decode } from '../../../extension/object-api-port.ts';
 import { systemClock } from '../../../lib/clock.ts';

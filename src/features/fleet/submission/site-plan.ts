@@ -4,13 +4,10 @@
  * with other sources are left to the site.
  */
 
+import type { Located } from '../../../../agents/common/manifests/applications.ts';
 import { whyCiphertext } from '../../../../agents/common/manifests/ciphertext.ts';
 import { directivesOf } from '../../../../agents/common/manifests/directives.ts';
-import type {
-  Located,
-  ObjectApi,
-  ObjectName,
-} from '../../../../agents/common/manifests/for-features.ts';
+import type { ObjectApi, ObjectName } from '../../../../agents/common/manifests/object-api.ts';
 import { planRemoval } from '../../../../agents/common/manifests/pruner.ts';
 import { systemClock } from '../../../lib/clock.ts';
 import { TimeBudget } from '../../../lib/event-loop/time-budget.ts';

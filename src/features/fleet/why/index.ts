@@ -1,8 +1,9 @@
 /** What a fleet adds to `skein why`. */
 
 import { BUNDLE_ANNOTATION } from '../../../contracts/manifests.ts';
-import type { WhyExtension } from '../../../diagnostics/why/for-features.ts';
-import { healthExplainer, withMissingEntries } from '../../../diagnostics/why/for-features.ts';
+import type { WhyExtension } from '../../../diagnostics/why/common/explainer.ts';
+import { withMissingEntries } from '../../../diagnostics/why/missing-entries.ts';
+import { healthExplainer } from '../../../diagnostics/why/own-kinds.ts';
 import { sharingExplainer, withImports } from './multicluster.ts';
 import { siteExplainer } from './site.ts';
 

@@ -2,8 +2,6 @@
 
 import { controllerOf } from '../../../../agents/common/owners.ts';
 import { kubectl } from '../../../diagnostics/why/common/commands.ts';
-import { refOf, titleOf } from '../../../diagnostics/why/common/refs.ts';
-import type { Explainer, World } from '../../../diagnostics/why/for-features.ts';
 import {
   type Condition,
   causedBy,
@@ -16,8 +14,10 @@ import {
   isNew,
   reasonOf,
   unknown,
-  warningsOf,
-} from '../../../diagnostics/why/for-features.ts';
+} from '../../../diagnostics/why/common/diagnosis.ts';
+import type { Explainer, World } from '../../../diagnostics/why/common/explainer.ts';
+import { warningsOf } from '../../../diagnostics/why/common/lookups.ts';
+import { refOf, titleOf } from '../../../diagnostics/why/common/refs.ts';
 import type { Steps } from '../../../lib/event-loop/time-budget.ts';
 import type { Service } from '../../../resources/generated/kinds.ts';
 import { IMPORT_LABEL } from '../../../resources/networking/multicluster.ts';

@@ -2,9 +2,9 @@
 
 import type { Evidence } from '../../../contracts/diagnostics.ts';
 import { shell } from '../../../diagnostics/why/common/commands.ts';
+import type { Explainer } from '../../../diagnostics/why/common/explainer.ts';
 import { countOf } from '../../../diagnostics/why/common/refs.ts';
-import type { Explainer } from '../../../diagnostics/why/for-features.ts';
-import { healthExplainer } from '../../../diagnostics/why/for-features.ts';
+import { healthExplainer } from '../../../diagnostics/why/own-kinds.ts';
 import { findCondition } from '../../../resources/common/conditions.ts';
 import { PROBLEMS_REPORTED } from '../kinds/names.ts';
 import type { Site } from '../kinds/site.ts';

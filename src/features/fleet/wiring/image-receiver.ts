@@ -2,15 +2,19 @@
 
 import {
   architectureOf,
-  comparedImages,
+  packArchive,
+  readSmall,
+} from '../../../../agents/node/pods/images/archive.ts';
+import {
   LOAD_DEADLINE_MS,
   type PeerImages,
   type PeerImagesDeps,
-  packArchive,
+} from '../../../../agents/node/pods/images/peer-images.ts';
+import {
+  comparedImages,
   presentLayers,
-  readSmall,
-  Transfer,
-} from '../../../../agents/node/pods/images/for-features.ts';
+} from '../../../../agents/node/pods/images/present-layers.ts';
+import { Transfer } from '../../../../agents/node/pods/images/transfer.ts';
 import type { BlobRequest, OpenBlob } from '../../../contracts/blobs.ts';
 import { withDeadline } from '../../../lib/async.ts';
 import { SkeinError } from '../../../lib/errors.ts';

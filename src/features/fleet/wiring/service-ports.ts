@@ -1,11 +1,8 @@
 /** Evaluates NetworkPolicies for the exporter of Services, as the policy agent does. */
 
-import {
-  decideConnection,
-  nodeAliases,
-  parsePolicy,
-  podEndpoint,
-} from '../../../../agents/node/policy/for-features.ts';
+import { nodeAliases, podEndpoint } from '../../../../agents/node/policy/endpoint.ts';
+import { parsePolicy } from '../../../../agents/node/policy/policy.ts';
+import { decideConnection } from '../../../../agents/node/policy/verdict.ts';
 import { cidrAddress, familyOf, ofFamily } from '../../../lib/ip.ts';
 import type { ServicePorts } from '../cluster/services/ports.ts';
 

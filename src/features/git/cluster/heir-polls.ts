@@ -4,9 +4,10 @@
  * prunes the object only then (see `PruneDelay`).
  */
 
-import type { SourceChange } from '../../../../agents/common/manifests/for-features.ts';
-import { sourcesIn, stampOf, writersOf } from '../../../../agents/common/manifests/for-features.ts';
 import type { Reader } from '../../../../agents/common/manifests/kept.ts';
+import { writersOf } from '../../../../agents/common/manifests/source-rights.ts';
+import type { SourceChange } from '../../../../agents/common/manifests/source-watch.ts';
+import { sourcesIn, stampOf } from '../../../../agents/common/manifests/sources.ts';
 
 type Drop = { readonly stamp: string; readonly keys: readonly string[] };
 

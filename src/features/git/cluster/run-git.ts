@@ -2,13 +2,10 @@
 
 import { rm } from 'node:fs/promises';
 import type { ControllerContext } from '../../../../agents/cluster/common/controller.ts';
-import {
-  DRIFT_DELAY_MS,
-  DriftWatch,
-  Owner,
-  PRUNE_DELAY_MS,
-  watchSources,
-} from '../../../../agents/common/manifests/for-features.ts';
+import { DRIFT_DELAY_MS, DriftWatch } from '../../../../agents/common/manifests/drift-watch.ts';
+import { Owner } from '../../../../agents/common/manifests/ownership.ts';
+import { PRUNE_DELAY_MS } from '../../../../agents/common/manifests/prune-delay.ts';
+import { watchSources } from '../../../../agents/common/manifests/source-watch.ts';
 import { formatKey, keyOf, parseKey } from '../../../client/keys.ts';
 import { type Reconciler, runReconciler } from '../../../client/reconciler.ts';
 import type { Informer, KindName, ReconcileResult } from '../../../client/types.ts';

@@ -2,7 +2,9 @@
  * Requests the three parts of a timeline: lines, Events and decisions. Each may fail on its own.
  */
 
-import { hasCode, jsonLines, messageOf, request, send } from '../../../console/for-features.ts';
+import { hasCode, messageOf } from '../../../console/api/errors.ts';
+import { jsonLines } from '../../../console/api/lines.ts';
+import { request, send } from '../../../console/api/request.ts';
 import type { JournalEntry } from '../../../contracts/diagnostics.ts';
 import type { SearchQuery, SearchRecord } from '../protocol/search.ts';
 import {

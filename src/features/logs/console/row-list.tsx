@@ -1,9 +1,11 @@
 /** The rows of a timeline, scrolled to the newest. */
 
 import type { ComponentChild } from 'preact';
-import { hrefWith, Icon, ObjectLink } from '../../../console/for-features.ts';
 import { Decision } from '../../../console/overview/timeline.tsx';
 import { printable } from '../../../console/streams/log-buffer.ts';
+import { Icon } from '../../../console/ui/icon.tsx';
+import { hrefWith } from '../../../console/ui/location.ts';
+import { ObjectLink } from '../../../console/ui/object-link.tsx';
 import type { LogSource } from '../protocol/search.ts';
 import { localTime } from './period.ts';
 import type { Event, Row } from './rows.ts';

@@ -5,18 +5,17 @@
 
 import type { ComponentChildren } from 'preact';
 import { useEffect, useMemo, useState } from 'preact/hooks';
-import type { ObjectRef } from '../../../console/for-features.ts';
-import {
-  Button,
-  namespace as chosenNamespace,
-  Empty,
-  hrefWith,
-  Loading,
-  navigate,
-  Page,
-  useParam,
-} from '../../../console/for-features.ts';
+import type { ObjectRef } from '../../../console/api/types.ts';
+import { Button } from '../../../console/ui/button.tsx';
 import { SelectField, TextField } from '../../../console/ui/fields.tsx';
+import {
+  namespace as chosenNamespace,
+  hrefWith,
+  navigate,
+  useParam,
+} from '../../../console/ui/location.ts';
+import { Page } from '../../../console/ui/page.tsx';
+import { Empty, Loading } from '../../../console/ui/states.tsx';
 import type { SearchKind } from '../protocol/search.ts';
 import { KINDS, type Subject } from './kinds.ts';
 import { loadTimeline } from './load.ts';

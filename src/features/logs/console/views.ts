@@ -1,7 +1,7 @@
 /** What kept logs add to the console. */
 
-import type { FeatureViews } from '../../../console/for-features.ts';
-import { lazy } from '../../../console/for-features.ts';
+import type { FeatureViews } from '../../../console/extension.ts';
+import { lazy } from '../../../console/ui/lazy.tsx';
 import { KINDS } from './kinds.ts';
 
 const load = () => import('./timeline.tsx');

@@ -1,6 +1,6 @@
 /** What replicated volumes add to `skein why`. */
 
-import type { WhyExtension } from '../../../diagnostics/why/for-features.ts';
+import type { WhyExtension } from '../../../diagnostics/why/common/explainer.ts';
 import { REPLICATED_VOLUMES } from '../../../resources/storage/replicated/replicated-volume.ts';
 import { SNAPSHOT_KINDS } from '../../../resources/storage/volume-snapshot.ts';
 import { replicatedVolumeExplainer } from './replicated-volume.ts';

@@ -1,19 +1,18 @@
 /** Explains a ReplicatedVolume by the state of its copies. */
 
 import type { Evidence, Remedy } from '../../../contracts/diagnostics.ts';
+import { explainTooFewNodes, reportOf } from '../../../diagnostics/why/cluster/copies.ts';
 import { shell } from '../../../diagnostics/why/common/commands.ts';
-import { listOf, titleOf } from '../../../diagnostics/why/common/refs.ts';
-import type { Explainer, World } from '../../../diagnostics/why/for-features.ts';
 import {
   diagnose,
-  explainTooFewNodes,
   type Finding,
   fine,
   isNew,
-  reportOf,
   unknown,
-  warningsOf,
-} from '../../../diagnostics/why/for-features.ts';
+} from '../../../diagnostics/why/common/diagnosis.ts';
+import type { Explainer, World } from '../../../diagnostics/why/common/explainer.ts';
+import { warningsOf } from '../../../diagnostics/why/common/lookups.ts';
+import { listOf, titleOf } from '../../../diagnostics/why/common/refs.ts';
 import type { Steps } from '../../../lib/event-loop/time-budget.ts';
 import { unreachable } from '../../../lib/invariant.ts';
 import { findCondition } from '../../../resources/common/conditions.ts';

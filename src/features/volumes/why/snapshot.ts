@@ -3,17 +3,17 @@
  * copies are lost.
  */
 
+import { explainCopies } from '../../../diagnostics/why/cluster/copies.ts';
 import { kubectl } from '../../../diagnostics/why/common/commands.ts';
-import { refOf, titleOf } from '../../../diagnostics/why/common/refs.ts';
-import type { Explainer, World } from '../../../diagnostics/why/for-features.ts';
 import {
   diagnose,
-  explainCopies,
   type Finding,
   fine,
   isNew,
   unknown,
-} from '../../../diagnostics/why/for-features.ts';
+} from '../../../diagnostics/why/common/diagnosis.ts';
+import type { Explainer, World } from '../../../diagnostics/why/common/explainer.ts';
+import { refOf, titleOf } from '../../../diagnostics/why/common/refs.ts';
 import type { Steps } from '../../../lib/event-loop/time-budget.ts';
 import type { VolumeSnapshot } from '../kinds/snapshot.ts';
 

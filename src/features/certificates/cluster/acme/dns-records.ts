@@ -3,11 +3,11 @@
  * records of the same name are left alone.
  */
 
+import { txtData } from '../../../../../agents/cluster/common/rfc2136/message.ts';
 import {
   NameServer,
-  txtData,
   type Update,
-} from '../../../../../agents/cluster/common/rfc2136/for-features.ts';
+} from '../../../../../agents/cluster/common/rfc2136/name-server.ts';
 import type { Clock } from '../../../../lib/clock.ts';
 import { hasCode } from '../../../../lib/errors.ts';
 import type { ChallengeRecord } from '../../kinds/tls-certificate.ts';

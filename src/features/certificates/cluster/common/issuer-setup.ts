@@ -1,13 +1,13 @@
 /** Reads an issuer together with its Secrets. Faults never quote a Secret's value. Pure. */
 
 import { createPrivateKey, createPublicKey, hash, X509Certificate } from 'node:crypto';
-import type { ServerSettings } from '../../../../../agents/cluster/common/rfc2136/for-features.ts';
+import type { ServerSettings } from '../../../../../agents/cluster/common/rfc2136/name-server.ts';
+import { isWithin } from '../../../../../agents/cluster/common/rfc2136/names.ts';
 import {
-  isWithin,
   readServerKeys,
   SERVER_REMEDIES,
   type ServerKey,
-} from '../../../../../agents/cluster/common/rfc2136/for-features.ts';
+} from '../../../../../agents/cluster/common/rfc2136/server-keys.ts';
 import type { Secret } from '../../../../../agents/common/kinds.ts';
 import { authoritiesOf, certificateOf } from '../../../../../agents/common/routing/references.ts';
 import type { Informer } from '../../../../client/types.ts';

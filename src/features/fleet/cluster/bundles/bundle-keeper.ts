@@ -5,9 +5,10 @@
  */
 
 import { withTransitionTimes } from '../../../../../agents/cluster/common/transition-times.ts';
-import { Owner, PruneDelay } from '../../../../../agents/common/manifests/for-features.ts';
 import { namesOf } from '../../../../../agents/common/manifests/large-removal.ts';
+import { Owner } from '../../../../../agents/common/manifests/ownership.ts';
 import { claimsOf } from '../../../../../agents/common/manifests/plan.ts';
+import { PruneDelay } from '../../../../../agents/common/manifests/prune-delay.ts';
 import { prune } from '../../../../../agents/common/manifests/pruner.ts';
 import { canonicalJson, sameStatus } from '../../../../../agents/common/writes.ts';
 import { isTransient } from '../../../../client/errors.ts';

@@ -1,10 +1,7 @@
 /** The part of a site that stores its Bundles and keeps them applied. */
 
-import {
-  DRIFT_DELAY_MS,
-  DriftWatch,
-  watchSources,
-} from '../../../../../agents/common/manifests/for-features.ts';
+import { DRIFT_DELAY_MS, DriftWatch } from '../../../../../agents/common/manifests/drift-watch.ts';
+import { watchSources } from '../../../../../agents/common/manifests/source-watch.ts';
 import {
   OWN_KEY,
   type Reconciler,

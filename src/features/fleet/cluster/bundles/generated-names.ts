@@ -6,7 +6,7 @@
 
 import { hash } from 'node:crypto';
 import type { ManifestObject } from '../../../../../agents/common/manifests/documents.ts';
-import type { ObjectApi } from '../../../../../agents/common/manifests/for-features.ts';
+import type { ObjectApi } from '../../../../../agents/common/manifests/object-api.ts';
 import { BUNDLE_ANNOTATION } from '../../../../contracts/manifests.ts';
 import { sameJson } from '../../../../resources/common/equality.ts';
 import type { ConfigMap } from '../../../../resources/generated/kinds.ts';

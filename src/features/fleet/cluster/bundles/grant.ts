@@ -2,7 +2,7 @@
 
 import { CLUSTER_FENCE } from '../../../../../agents/cluster/common/controller.ts';
 import { serviceAccountIdentity } from '../../../../../agents/common/identity.ts';
-import type { ObjectApi, Writer } from '../../../../../agents/common/manifests/for-features.ts';
+import type { ObjectApi, Writer } from '../../../../../agents/common/manifests/object-api.ts';
 import type { Right } from '../common/context.ts';
 
 /** Access to the API as one particular user. */

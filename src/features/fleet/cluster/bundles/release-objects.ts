@@ -1,13 +1,13 @@
 /** The objects of one release in the cluster: their dry run, their apply and their health. */
 
 import { isPodReady, REVISION_LABEL } from '../../../../../agents/cluster/common/pods.ts';
+import type { ApplyResult, Refusal } from '../../../../../agents/common/manifests/applier.ts';
 import {
   Deployment,
   type DeploymentComponents,
   type DeployOptions,
 } from '../../../../../agents/common/manifests/deployment.ts';
 import type { ManifestObject } from '../../../../../agents/common/manifests/documents.ts';
-import type { ApplyResult, Refusal } from '../../../../../agents/common/manifests/for-features.ts';
 import {
   asksToBeKept,
   CHARTS_PREFIX,

@@ -3,12 +3,12 @@
  * are left for other Bundles to take over.
  */
 
-import type { Owner } from '../../../../../agents/common/manifests/for-features.ts';
 import {
   CHARTS_PREFIX,
   objectAt,
   type Reader,
 } from '../../../../../agents/common/manifests/kept.ts';
+import type { Owner } from '../../../../../agents/common/manifests/ownership.ts';
 import { planChange } from '../../../../../agents/common/manifests/plan.ts';
 import { heldFault } from '../../../../../agents/common/manifests/pruner.ts';
 import type { Trouble } from '../../../../extension/releases/health.ts';

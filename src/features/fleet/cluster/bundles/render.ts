@@ -1,17 +1,13 @@
 /** Makes the objects of a release from its content and this site's inputs. */
 
 import { hash } from 'node:crypto';
+import type { Located } from '../../../../../agents/common/manifests/applications.ts';
 import {
   inApplyOrder,
   type ManifestObject,
   OBJECTS_MAX,
   parseManifest,
 } from '../../../../../agents/common/manifests/documents.ts';
-import type {
-  Located,
-  ObjectApi,
-  ObjectName,
-} from '../../../../../agents/common/manifests/for-features.ts';
 import {
   annotatedPaths,
   IGNORE_RULES_ANNOTATION,
@@ -19,6 +15,7 @@ import {
   type IgnoreRule,
   ignoredPaths,
 } from '../../../../../agents/common/manifests/ignored-fields.ts';
+import type { ObjectApi, ObjectName } from '../../../../../agents/common/manifests/object-api.ts';
 import { isTransient } from '../../../../client/errors.ts';
 import { messageOf } from '../../../../lib/errors.ts';
 import type { TimeBudget } from '../../../../lib/event-loop/time-budget.ts';

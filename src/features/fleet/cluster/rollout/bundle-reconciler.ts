@@ -4,8 +4,8 @@
  */
 
 import { withTransitionTimes } from '../../../../../agents/cluster/common/transition-times.ts';
-import type { ObjectName } from '../../../../../agents/common/manifests/for-features.ts';
 import { isDataKind } from '../../../../../agents/common/manifests/kept.ts';
+import type { ObjectName } from '../../../../../agents/common/manifests/object-api.ts';
 import { sameStatus, writeStatus } from '../../../../../agents/common/writes.ts';
 import type { ReconcileResult } from '../../../../client/types.ts';
 import { messageOf } from '../../../../lib/errors.ts';

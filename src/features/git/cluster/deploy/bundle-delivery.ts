@@ -1,7 +1,7 @@
 /** Writes the folders of a commit as Bundles, after the checks of `skein fleet apply`. */
 
 import type { ManifestObject } from '../../../../../agents/common/manifests/documents.ts';
-import { targetOf } from '../../../../../agents/common/manifests/for-features.ts';
+import { targetOf } from '../../../../../agents/common/manifests/object-writer.ts';
 import { isConflict, isTransient } from '../../../../client/errors.ts';
 import type { Trouble } from '../../../../extension/releases/health.ts';
 import { messageOf, SkeinError } from '../../../../lib/errors.ts';

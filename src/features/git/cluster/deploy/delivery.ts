@@ -2,7 +2,7 @@
 
 import type { DeployOptions } from '../../../../../agents/common/manifests/deployment.ts';
 import type { ManifestObject } from '../../../../../agents/common/manifests/documents.ts';
-import type { Owner } from '../../../../../agents/common/manifests/for-features.ts';
+import type { Owner } from '../../../../../agents/common/manifests/ownership.ts';
 import type { Client } from '../../../../client/types.ts';
 import type { NodeImages } from '../../../../extension/host.ts';
 import type { Trouble } from '../../../../extension/releases/health.ts';

@@ -5,9 +5,9 @@
 
 import type { ControllerContext } from '../../../../../agents/cluster/common/controller.ts';
 import { withTransitionTimes } from '../../../../../agents/cluster/common/transition-times.ts';
-import { PruneDelay } from '../../../../../agents/common/manifests/for-features.ts';
 import { namesOf } from '../../../../../agents/common/manifests/large-removal.ts';
 import { claimsOf } from '../../../../../agents/common/manifests/plan.ts';
+import { PruneDelay } from '../../../../../agents/common/manifests/prune-delay.ts';
 import { canonicalJson, sameStatus } from '../../../../../agents/common/writes.ts';
 import { DEGRADED_AFTER_MS, type Trouble } from '../../../../extension/releases/health.ts';
 import { Stopwatch } from '../../../../extension/releases/stopwatch.ts';

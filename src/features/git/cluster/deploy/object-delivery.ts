@@ -1,12 +1,12 @@
 /** Applies the folders of a commit to this cluster, with the code that applies a Bundle at a site. */
 
+import type { Located } from '../../../../../agents/common/manifests/applications.ts';
 import type { DeployOptions } from '../../../../../agents/common/manifests/deployment.ts';
 import {
   inApplyOrder,
   type ManifestObject,
   OBJECTS_MAX,
 } from '../../../../../agents/common/manifests/documents.ts';
-import type { Located } from '../../../../../agents/common/manifests/for-features.ts';
 import { withUnread } from '../../../../../agents/common/manifests/read/review.ts';
 import { isTransient } from '../../../../client/errors.ts';
 import type { Trouble } from '../../../../extension/releases/health.ts';
