@@ -12,6 +12,8 @@ const RELEASED_PHASES = ['Released', 'Failed'];
 const RELEASED_INDEX = 'why/released';
 /** While a deletion keeps failing, the rate limit lets its Event be renewed every five minutes. */
 const RECENT_MS = 600_000;
+const DELETE_BY_HAND =
+  'No provisioner deletes this volume. Remove its data yourself, and then delete the PersistentVolume';
 
 /** The volumes whose claim is gone. */
 export function releasedVolumes({ client }: World): readonly PersistentVolume[] {
@@ -20,34 +22,41 @@ export function releasedVolumes({ client }: World): readonly PersistentVolume[] 
   return informer.byIndex(RELEASED_INDEX, 'released');
 }
 
-/** The finding of a volume that is still to be deleted, and whose deletion has failed recently. */
+/**
+ * The finding of a volume that is still to be deleted, and whose deletion has failed recently or is
+ * nobody's job.
+ */
 export function failedDeletion(volume: PersistentVolume, world: World): Finding | undefined {
   const { persistentVolumeReclaimPolicy: policy, csi } = volume.spec;
   if (!isReleased(volume) || policy !== 'Delete') return undefined;
+  const node = nodeOfLocalVolume(volume);
+  const provisioner = volume.metadata.annotations?.[PROVISIONED_BY] ?? csi?.driver;
+  if (node === undefined && provisioner === undefined) {
+    // Nothing tries again, so no Event is renewed. The status keeps the reason.
+    const { phase, message } = volume.status ?? {};
+    return phase === 'Failed' ? findingOf(volume, message, DELETE_BY_HAND) : undefined;
+  }
   const event = eventsOf(world, volume).find(({ reason }) => reason === REASON);
   if (!event) return undefined;
   const evidence = eventEvidence(event);
   if (msSince(world, evidence.time) > RECENT_MS) return undefined;
-  const node = nodeOfLocalVolume(volume);
   // A CSI provisioner routinely fails until the volume has been detached.
   const failingMs = msSince(world, event.metadata.creationTimestamp);
   if (node === undefined && failingMs < PATIENCE_MS) return undefined;
-  const provisioner = volume.metadata.annotations?.[PROVISIONED_BY] ?? csi?.driver;
+  const remedy =
+    node === undefined
+      ? `Read the log of the provisioner ${provisioner}, which deletes the volume`
+      : `On node ${node}, remove the obstacle that the message names, such as a mount inside the volume. The node tries again about once a minute`;
+  return { ...findingOf(volume, event.message, remedy), evidence: [evidence] };
+}
+
+function findingOf(volume: PersistentVolume, message: string | undefined, remedy: string): Finding {
   return {
     severity: 'warning',
     reason: REASON,
-    cause: `${titleOf(volume)} cannot be deleted: ${event.message ?? 'no reason is given'}`,
-    evidence: [evidence],
-    remedies: [{ text: remedyFor(node, provisioner) }],
+    cause: `${titleOf(volume)} cannot be deleted: ${message ?? 'no reason is given'}`,
+    remedies: [{ text: remedy }],
   };
-}
-
-function remedyFor(node: string | undefined, provisioner: string | undefined): string {
-  if (node !== undefined)
-    return `On node ${node}, remove the obstacle that the message names, such as a mount inside the volume. The node tries again about once a minute`;
-  if (provisioner !== undefined)
-    return `Read the log of the provisioner ${provisioner}, which deletes the volume`;
-  return 'No provisioner deletes this volume. Remove its data yourself, and then delete the PersistentVolume';
 }
 
 const isReleased = ({ status }: PersistentVolume): boolean =>

@@ -73,3 +73,27 @@ t.test('why: another provisioner gets time to detach a volume and delete it', as
   scene.laterMs = 2 * 60_000;
   t.match(listed(), [{ remedies: [{ text: /provisioner disks\.example\.com/ }] }]);
 });
+
+t.test('why: a volume that no provisioner deletes stays a problem without Events', async (t) => {
+  const scene = await Scene.start(t, { controllers: ['persistent-volumes'] });
+  await scene.client.create('PersistentVolume', {
+    metadata: DISK,
+    spec: {
+      accessModes: ['ReadWriteOnce'],
+      capacity: { storage: '2Gi' },
+      nfs: { server: 'nas', path: '/data' },
+      persistentVolumeReclaimPolicy: 'Delete',
+      claimRef: { ...key('gone'), uid: 'of-a-deleted-claim' },
+    },
+  });
+  await scene.settle(() => scene.explain(SUBJECT)?.severity === 'warning');
+  const finding = {
+    subject: DISK,
+    reason: 'VolumeFailedDelete',
+    cause: /^PersistentVolume disk cannot be deleted: .*no deletable volume plugin matched$/,
+    remedies: [{ text: /^No provisioner deletes this volume/ }],
+  };
+  t.match(scene.problems(), [finding], 'at once');
+  scene.laterMs = 24 * 3600_000;
+  t.match(scene.problems(), [finding], 'and a day after its only Event');
+});
