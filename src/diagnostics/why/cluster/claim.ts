@@ -96,9 +96,10 @@ function* evaluateCopies(
     return { severity: 'error', reason: 'ProvisioningFailed', cause, remedies };
   }
   const { sizeBytes } = outcome.spec;
+  const mayBeSmaller = (claim.spec.dataSourceRef ?? claim.spec.dataSource) === undefined;
   return (
     (yield* explainCopies(`pvc-${claim.metadata.uid}`, effect, world)) ??
-    (yield* explainTooFewNodes(effect, { sizeBytes, holders: [], isUnused: true }, world))
+    (yield* explainTooFewNodes(effect, { sizeBytes, holders: [], mayBeSmaller }, world))
   );
 }
 

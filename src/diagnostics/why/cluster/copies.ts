@@ -5,6 +5,7 @@ import { volumeSpaceOf } from '../../../../agents/common/volume-space.ts';
 import type { ObjectRef, Remedy } from '../../../contracts/diagnostics.ts';
 import type { Steps } from '../../../lib/event-loop/time-budget.ts';
 import type { Node, PersistentVolume } from '../../../resources/generated/kinds.ts';
+import { SIZE_BYTES_MIN } from '../../../resources/storage/replicated/parameters.ts';
 import {
   COPIES_WANTED,
   REPLICATED_DRIVER,
@@ -23,8 +24,11 @@ type Need = {
   readonly sizeBytes: number;
   /** The nodes that have a copy. */
   readonly holders: readonly string[];
-  /** True if no pod has used the volume yet, so that its claim can be replaced. Default false. */
-  readonly isUnused?: boolean;
+  /**
+   * True if a smaller claim could replace the volume's claim: no pod has used the volume yet, and it
+   * is not filled from a source, whose size it would need. Default false.
+   */
+  readonly mayBeSmaller?: boolean;
 };
 
 const NODES_SHOWN_MAX = 5;
@@ -66,25 +70,27 @@ export function findReport(name: string, cluster: Cluster): VolumeReport | undef
  */
 export function* explainTooFewNodes(
   effect: string,
-  { sizeBytes, holders, isUnused = false }: Need,
+  { sizeBytes, holders, mayBeSmaller = false }: Need,
   world: World,
 ): Steps<Finding | undefined> {
   if (!mayReadAll(world, 'Node')) return undefined;
   const nodes = yield* readable(world, 'Node');
-  const obstacles: { name: string; text: string; lacksOnlyRoom: boolean }[] = [];
+  const obstacles: { name: string; text: string; lacksOnlyRoom: boolean; fitsSmallest: boolean }[] =
+    [];
   for (const node of nodes) {
     const { name } = node.metadata;
     const obstacle = holders.includes(name) ? undefined : obstacleOf(node, sizeBytes);
     if (obstacle) {
       const lacksOnlyRoom = obstacleOf(node, 0) === undefined;
-      obstacles.push({ name, text: `node ${name} ${obstacle}`, lacksOnlyRoom });
+      const fitsSmallest = obstacleOf(node, SIZE_BYTES_MIN.ext4) === undefined;
+      obstacles.push({ name, text: `node ${name} ${obstacle}`, lacksOnlyRoom, fitsSmallest });
     }
     yield;
   }
   if (nodes.length - obstacles.length >= COPIES_WANTED) return undefined;
   const [first] = obstacles;
-  const unfit = obstacles.filter(({ lacksOnlyRoom }) => !lacksOnlyRoom);
-  const isTooLarge = isUnused && nodes.length - unfit.length >= COPIES_WANTED;
+  const unfit = obstacles.filter(({ fitsSmallest }) => !fitsSmallest);
+  const isTooLarge = mayBeSmaller && nodes.length - unfit.length >= COPIES_WANTED;
   return {
     severity: 'error',
     reason: 'TooFewNodesForCopies',

@@ -164,7 +164,8 @@ function* evaluateNew(
   const { copies, sizeBytes } = report;
   const effect = `${titleOf(volume)} is not ready yet`;
   const holders = copies.filter(({ isNodeUp }) => isNodeUp).map(({ node }) => node);
-  const tooFew = yield* explainTooFewNodes(effect, { sizeBytes, holders, isUnused: true }, world);
+  const mayBeSmaller = volume.spec.source === undefined;
+  const tooFew = yield* explainTooFewNodes(effect, { sizeBytes, holders, mayBeSmaller }, world);
   const fault = tooFew ?? findWarning(volume);
   if (fault) return { ...fault, severity: 'error' };
   const obstacle = reportedObstacle(volume);

@@ -51,8 +51,8 @@ const having =
     await client.create('Pod', pod('db', { volumes }));
   };
 
-function reportSpace({ client }: Scene, name: string, lacks?: string) {
-  const annotations = { [VOLUME_SPACE]: JSON.stringify({ freeBytes: 100 * 2 ** 30, lacks }) };
+function reportSpace({ client }: Scene, name: string, lacks?: string, freeMib = 100 * 1024) {
+  const annotations = { [VOLUME_SPACE]: JSON.stringify({ freeBytes: freeMib * 2 ** 20, lacks }) };
   return client.patch('Node', { name }, { type: 'merge', body: { metadata: { annotations } } });
 }
 
@@ -203,6 +203,15 @@ t.test('why: a claim that is too large for the nodes may request less', async (t
     { text: /a smaller request/ },
     { text: /^Make room for volumes on node a/ },
   ]);
+  const advisesLess = (subject: typeof claim) =>
+    /a smaller request/.test(JSON.stringify(scene.explain(subject)));
+  const dataSource = { kind: 'PersistentVolumeClaim', name: 'data' };
+  await create(scene, 'PersistentVolumeClaim', 'clone', { spec: { ...spec, dataSource } });
+  const clone = inDefault('PersistentVolumeClaim', 'clone');
+  await scene.settle(() => scene.explain(clone)?.reason === 'TooFewNodesForCopies');
+  t.notOk(advisesLess(clone), 'not a clone, which must be as large as its source');
+  await reportSpace(scene, 'b', undefined, 15);
+  t.notOk(advisesLess(claim), 'not if a node lacks room for the smallest volume');
   await reportSpace(scene, 'b', 'socat is missing');
-  t.notMatch(JSON.stringify(scene.explain(claim)), /smaller/, 'unless that would not help');
+  t.notOk(advisesLess(claim), 'not if a node can hold no copy at all');
 });
