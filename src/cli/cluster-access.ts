@@ -60,11 +60,13 @@ export function usesKubeconfig(
 
 /**
  * For a command that always needs kubectl: on a replica it runs as that node's administrator.
- * Rejects with config-invalid on a worker, which has no such credentials.
+ * Rejects with config-invalid on a worker, which has no such credentials. The error offers
+ * `kubeconfigFlag`, the command's flag for the credentials of a user.
  */
 export async function kubectlFlagsOf(
   command: Command,
   flags = command.opts<AccessFlags>(),
+  kubeconfigFlag = '--kubeconfig',
 ): Promise<KubeconfigFlags> {
   if (usesKubeconfig(command, { flags })) return flags;
   const { dataPaths, onlyOnReplicas, readNodeFile } = await import('../data-directory/data-dir.ts');
@@ -72,7 +74,8 @@ export async function kubectlFlagsOf(
   if (!existsSync(adminKubeconfig)) {
     // If this file is unreadable too, the caller reports the missing kubeconfig.
     const file = await readNodeFile(cluster).catch(() => undefined);
-    if (file?.role === 'worker') throw new SkeinError('config-invalid', onlyOnReplicas(file));
+    if (file?.role === 'worker')
+      throw new SkeinError('config-invalid', `${onlyOnReplicas(file)}; or give ${kubeconfigFlag}`);
   }
   return { kubeconfig: adminKubeconfig };
 }

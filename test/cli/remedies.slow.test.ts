@@ -43,9 +43,14 @@ t.test('cli: on a worker, commands that need kubectl name the replicas', async (
   };
   await writeFile(`${directory}/cluster.json`, JSON.stringify(file));
   for (const line of ['logs ds/talk', 'fleet status', 'why --site north']) {
-    const stderr = /edge is a worker, .* run this command on a replica: n1, n2\n$/;
+    const stderr =
+      /edge is a worker, .* run this command on a replica: n1, n2; or give --kubeconfig\n$/;
     t.match(await skein(line), { code: 1, stderr }, line);
   }
+  t.match(await skein('import --kubeconfig /dev/null'), {
+    code: 1,
+    stderr: /on a replica: n1, n2; or give --to-kubeconfig\n$/,
+  });
 });
 
 t.test('cli: image commands say what is left to do for a stopped node', async (t) => {

@@ -34,11 +34,12 @@ export async function runImport(command: Command): Promise<void> {
       'config-invalid',
       '--kubeconfig is empty; name the file of the old cluster',
     );
-  const ofSkein = await kubectlFlagsOf(command, {
+  const access = {
     dataDir,
     ...(toKubeconfig !== undefined && { kubeconfig: toKubeconfig }),
     ...(toContext !== undefined && { context: toContext }),
-  });
+  };
+  const ofSkein = await kubectlFlagsOf(command, access, '--to-kubeconfig');
   const opened: Cluster[] = [];
   const open = async (...args: Parameters<typeof openCluster>) => {
     const cluster = await openCluster(...args);
@@ -48,7 +49,7 @@ export async function runImport(command: Command): Promise<void> {
   try {
     const source = await open('the old cluster', flags);
     const target = await open('Skein', ofSkein).catch((cause: unknown) => {
-      const remedy = 'run this as root on a node, or give --to-kubeconfig';
+      const remedy = 'run this as root on a replica, or give --to-kubeconfig';
       throw new SkeinError('config-invalid', `${messageOf(cause)}; ${remedy}`, { cause });
     });
     const report = (line: string) => sayAside(escapeControls(line));
