@@ -56,7 +56,6 @@ export const LIST_IMAGES = declareMessage({
     IMAGES_SHOWN_MAX,
   ),
   deadlineMs: 10_000,
-  concurrentMax: 64,
 });
 
 /** Unpins and removes an image, by name or id. */
