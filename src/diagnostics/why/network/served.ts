@@ -40,8 +40,9 @@ export type Use = { readonly backend: Backend; readonly place: string };
 const UNFINISHED = ['Pending', 'NoProxyPort', 'NoAddress'];
 const SHARING_REASONS = ['NotShared', 'SharedWithoutConsent'];
 /**
- * The end of a warning about sharing: a command or an instruction from `howToShare`. Users can write
- * Events, so the pattern admits no other command than the one that sets the annotation for sharing.
+ * The end of a warning about sharing: a command or an instruction from `howToShare`. Other parts of
+ * the warning quote what users wrote. So the pattern admits only the command that sets the
+ * annotation for sharing, and no character that is special in a shell.
  */
 const HOW_TO_CONSENT =
   /To consent: (?:(kubectl -n \w[\w-]* annotate \w+ \w[\w.-]* skein\.io\/share-with=[\w-]+)|(add [\w ./-]+))$/;
