@@ -2,9 +2,11 @@
 
 import { mkdtemp, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import type {
-  DockerInfo,
-  TrialContainer,
+import {
+  type DockerInfo,
+  OMITS_UNSET_LIMITS,
+  sendsUnsetLimits,
+  type TrialContainer,
 } from '../../../agents/node/pods/runtime/daemon-queries.ts';
 import { removeTree } from '../../lib/linux/remove-tree.ts';
 import { tryProgram } from './try-program.ts';
@@ -33,6 +35,15 @@ export function faultOf(
   const { from, until } = LOSES_DEVICES;
   if (CgroupDriver !== 'systemd' || isBefore(version, from) || !isBefore(version, until)) return;
   return `a container loses its devices when its pod is resized (fixed in crun ${until})`;
+}
+
+/**
+ * A known fault of every crun under this Docker. An old Docker puts a limit of kernel memory into
+ * each update of a container, and crun refuses that limit with cgroup v2. Pure.
+ */
+export function faultUnderDocker(info: DockerInfo): string | undefined {
+  if (info.CgroupVersion !== '2' || !sendsUnsetLimits(info)) return undefined;
+  return `pods cannot be resized in place (fixed in Docker ${OMITS_UNSET_LIMITS})`;
 }
 
 /** True if an upgrade of Docker may leave this crun unable to start any container. Pure. */

@@ -12,6 +12,7 @@ import {
   CRUN_GAIN,
   type Crun,
   faultOf,
+  faultUnderDocker,
   hasHybridCgroups,
   refusesNewDocker,
   tryCrun,
@@ -49,6 +50,11 @@ async function evaluateDefault(name: string, info: DockerInfo): Promise<Finding>
   const detail = `crun ${crun.version} starts containers`;
   const fault = faultOf(crun, info);
   if (fault) return warning(`${detail}, but ${fault}`, `upgrade crun, or ${BACK_TO_RUNC}`);
+  const ofDocker = faultUnderDocker(info);
+  if (ofDocker) {
+    const programs = refusesNewDocker(crun) ? 'crun and then Docker' : 'Docker';
+    return warning(`${detail}, but ${ofDocker}`, `upgrade ${programs}, or ${BACK_TO_RUNC}`);
+  }
   return { level: 'ok', detail, ...(refusesNewDocker(crun) && { advice: BEFORE_UPGRADE }) };
 }
 
@@ -64,7 +70,8 @@ async function offerCrun(container: TrialContainer, info: DockerInfo): Promise<F
   }
   const crun = await versionOfCrun(path);
   if (crun === undefined) return fine(`; ${path} does not run`);
-  const obstacle = faultOf(crun, info) ?? (await tryCrun(crun, container, info));
+  const obstacle =
+    faultOf(crun, info) ?? faultUnderDocker(info) ?? (await tryCrun(crun, container, info));
   if (obstacle) return fine(`; crun ${crun.version} is no alternative: ${obstacle}`);
   return { ...fine(`, and crun ${crun.version} would too`), advice: stepsFor(crun) };
 }

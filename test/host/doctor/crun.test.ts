@@ -1,7 +1,7 @@
 /** The versions of crun that `skein doctor` advises against. */
 
 import t from 'tap';
-import { faultOf, refusesNewDocker } from '../../../src/host/doctor/crun.ts';
+import { faultOf, faultUnderDocker, refusesNewDocker } from '../../../src/host/doctor/crun.ts';
 
 const crun = (version: string) => ({ path: '/usr/bin/crun', version });
 
@@ -17,4 +17,13 @@ t.test('doctor: a fault of crun is named from its first version until its fix', 
     versions.filter((version) => refusesNewDocker(crun(version))),
     ['0.17', '1.8.1', '1.14.1'],
   );
+});
+
+t.test('doctor: crun is advised against under a Docker before 25 with cgroup v2', async (t) => {
+  const faulty = (CgroupVersion: string) =>
+    ['20.10.24+dfsg1', '24.0.2', '25.0.0', '28.2.2', 'dev'].filter((ServerVersion) =>
+      faultUnderDocker({ ServerVersion, CgroupVersion }),
+    );
+  t.strictSame(faulty('2'), ['20.10.24+dfsg1', '24.0.2']);
+  t.strictSame(faulty('1'), []);
 });

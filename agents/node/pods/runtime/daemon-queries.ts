@@ -8,6 +8,7 @@ import type { DockerInfo } from './docker/containerd-store.ts';
 import type { RuntimeTrial, TrialContainer } from './docker/trial-container.ts';
 import type { RuntimeChoice } from './open-runtime.ts';
 
+export { OMITS_UNSET_LIMITS, sendsUnsetLimits } from './docker/docker-limits.ts';
 export type { ContainerdFacts, DockerInfo, TrialContainer };
 
 export type DockerFacts = {

@@ -17,6 +17,7 @@ export type DockerInfo = {
   readonly KernelVersion?: string;
   readonly DockerRootDir?: string;
   readonly CgroupDriver?: string;
+  readonly CgroupVersion?: string;
   readonly Driver?: string;
   readonly DriverStatus?: readonly (readonly string[])[] | null;
   readonly SecurityOptions?: readonly string[] | null;

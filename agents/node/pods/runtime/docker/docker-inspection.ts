@@ -3,6 +3,7 @@
 import type Docker from 'dockerode';
 import { type Clock, fromMachineMs } from '../../../../../src/lib/clock.ts';
 import type { ContainerInspection, RuntimeContainerState } from '../../ports.ts';
+import { limitsIn } from './docker-limits.ts';
 import type { BindOptions } from './docker-request.ts';
 
 /** Maps Docker's seven states to the three of `RuntimeContainerState`. */
@@ -34,11 +35,7 @@ export function inspectionOf(info: Docker.ContainerInspectInfo, clock: Clock): C
     hasRecursiveMounts: (HostConfig.Mounts ?? []).some(
       (mount) => (mount.BindOptions as BindOptions | undefined)?.ReadOnlyForceRecursive,
     ),
-    limits: {
-      cpuShares: HostConfig.CpuShares ?? 0,
-      cpuQuotaUs: HostConfig.CpuQuota ?? 0,
-      memoryBytes: HostConfig.Memory ?? 0,
-    },
+    limits: limitsIn(HostConfig),
     createdAtMs: timeMs(info.Created),
     startedAtMs,
     // For a process that exits at once, FinishedAt may be before StartedAt.

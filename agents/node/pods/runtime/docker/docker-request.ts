@@ -5,10 +5,10 @@
 
 import type Docker from 'dockerode';
 import { INT32_MAX } from '../../../../../src/resources/common/values-validation.ts';
-import { CPU_PERIOD_US } from '../../common/resources.ts';
-import type { ContainerLimits, RuntimeDevice, RuntimeMount, RuntimeSecurity } from '../../ports.ts';
+import type { RuntimeDevice, RuntimeMount, RuntimeSecurity } from '../../ports.ts';
 import type { LogRotation } from '../options.ts';
 import type { ContainerSpec, NamespaceMode } from './container-spec.ts';
+import { limitsConfig } from './docker-limits.ts';
 
 /** What a container's configuration depends on besides its request. */
 export type CreateSettings = {
@@ -112,17 +112,6 @@ function hostConfig(request: ContainerSpec, settings: CreateSettings): HostConfi
     ...(parentGroup === undefined ? {} : { CgroupParent: parentGroup }),
     ...(oomScoreAdj === undefined ? {} : { OomScoreAdj: oomScoreAdj }),
     ...(imitatesPrivileged(security) ? privilegedParts(security) : securityConfig(security)),
-  };
-}
-
-/** Limits as Docker takes them, for a new container or one that runs. */
-export function limitsConfig(limits: Partial<ContainerLimits>): Docker.HostConfig {
-  const { cpuShares, cpuQuotaUs, memoryBytes } = limits;
-  return {
-    ...(cpuShares ? { CpuShares: cpuShares } : {}),
-    ...(cpuQuotaUs ? { CpuQuota: cpuQuotaUs, CpuPeriod: CPU_PERIOD_US } : {}),
-    // MemorySwap equal to Memory disables swap.
-    ...(memoryBytes ? { Memory: memoryBytes, MemorySwap: memoryBytes } : {}),
   };
 }
 

@@ -53,9 +53,10 @@ import { dockerMessage, runtimeError, statusCodeOf } from './docker-errors.ts';
 import { watchEvents } from './docker-events.ts';
 import { attachSession, execSession, execToEnd } from './docker-exec.ts';
 import { inspectionOf, stateOf } from './docker-inspection.ts';
+import { resizeConfig } from './docker-limits.ts';
 import { dockerLogs } from './docker-logs.ts';
 import { pullImage, restoreName } from './docker-pull.ts';
-import { createBody, imitatesPrivileged, limitsConfig, stopTimeout } from './docker-request.ts';
+import { createBody, imitatesPrivileged, stopTimeout } from './docker-request.ts';
 import { hostDevices } from './host-devices.ts';
 import { ImageAccountsReader } from './image-accounts.ts';
 import { mayLackLastLines } from './lost-lines.ts';
@@ -291,9 +292,10 @@ export class DockerRuntime implements ContainerRuntime {
   }
 
   async resize(id: string, limits: ContainerLimits, signal: AbortSignal): Promise<void> {
-    await this.#call('resizing the container', signal, () =>
-      this.#docker.getContainer(id).update({ ...limitsConfig(limits), abortSignal: signal }),
-    );
+    await this.#call('resizing the container', signal, async () => {
+      const config = resizeConfig(limits, await dockerInfo(this.#docker, signal));
+      await this.#docker.getContainer(id).update({ ...config, abortSignal: signal });
+    });
   }
 
   async stop(id: string, graceSeconds: number, signal: AbortSignal): Promise<void> {

@@ -284,6 +284,18 @@ export async function runtimeConformance(t: Test, runtime: ContainerRuntime): Pr
     await runtime.remove(id, signal);
   });
 
+  t.test('runtime: a container without a memory limit is resized, and may get one', async (t) => {
+    const unlimited = { cpuShares: 512, cpuQuotaUs: 0, memoryBytes: 0 };
+    const id = await run('sleep 1000', { resources: unlimited });
+    const pid = (await runtime.inspect(id, signal))?.pid;
+    for (const change of [{ cpuShares: 1024 }, { memoryBytes: 64 * 2 ** 20 }]) {
+      const limits = { ...unlimited, ...change };
+      await runtime.resize(id, limits, signal);
+      t.match(await runtime.inspect(id, signal), { state: 'running', limits, pid });
+    }
+    await runtime.remove(id, signal);
+  });
+
   t.test('runtime: attaching to a container that has ended is refused', async (t) => {
     const id = await run('exit 0');
     await ended(id);

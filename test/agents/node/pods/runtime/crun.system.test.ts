@@ -1,4 +1,4 @@
-/** Commands in containers under the machine's crun, where it differs from runc. */
+/** The runtime port under the machine's crun, and commands, in which crun differs from runc. */
 
 import { readFile, writeFile } from 'node:fs/promises';
 import t from 'tap';
@@ -6,6 +6,7 @@ import { readProcessStat } from '../../../../../src/lib/linux/process-stat.ts';
 import { until } from '../../../../support/dockerd.ts';
 import { enterOwnNetwork } from '../../../../support/unshared.ts';
 import { PIPES, sh, signal, TestContainer } from './commands.ts';
+import { runtimeConformance } from './conformance.ts';
 import { DAEMONS, startDaemon } from './daemons.ts';
 import { runSandbox } from './requests.ts';
 
@@ -32,6 +33,8 @@ for (const name of DAEMONS) {
       return { container, untilScored: () => until('the child has the score', 30_000, hasScore) };
     };
     const leaving = sh(`${REPORTING} >/dev/null 2>&1 &`);
+
+    t.test('the runtime conformance suite', { jobs: 6 }, (t) => runtimeConformance(t, runtime));
 
     t.test('crun: a probe gets the OOM score, and is killed with its children', async (t) => {
       const { container, untilScored } = await start();
