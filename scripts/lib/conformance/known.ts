@@ -31,4 +31,8 @@ export const KNOWN_DIFFERENCES: readonly KnownDifference[] = [
     specs: /Networking should check kube-proxy urls/,
     reason: "nothing listens on kube-proxy's ports 10249 and 10256",
   },
+  {
+    specs: /NativeHistograms .*should export both classic and native histograms/,
+    reason: 'metrics are served only as text, and native histograms need protobuf',
+  },
 ];

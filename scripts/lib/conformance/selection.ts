@@ -35,6 +35,8 @@ const LEFT_OUT: readonly string[] = [
   'CSI Volumes ',
   'CSI Mock ',
   'MutableCSINodeAllocatableCount ',
+  // Since Kubernetes 1.37, each of these deploys a CSI driver with its sidecars.
+  String.raw`\[sig-storage\] Volume metrics `,
 ];
 
 export function selectionFlags({ only, focus, skip }: Choice): string[] {
