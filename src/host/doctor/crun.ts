@@ -2,11 +2,10 @@
 
 import { mkdtemp, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import {
-  type DockerInfo,
-  OMITS_UNSET_LIMITS,
-  sendsUnsetLimits,
-  type TrialContainer,
+import type {
+  DockerFacts,
+  DockerInfo,
+  TrialContainer,
 } from '../../../agents/node/pods/runtime/daemon-queries.ts';
 import { removeTree } from '../../lib/linux/remove-tree.ts';
 import { tryProgram } from './try-program.ts';
@@ -41,9 +40,9 @@ export function faultOf(
  * A known fault of every crun under this Docker. An old Docker puts a limit of kernel memory into
  * each update of a container, and crun refuses that limit with cgroup v2. Pure.
  */
-export function faultUnderDocker(info: DockerInfo): string | undefined {
-  if (info.CgroupVersion !== '2' || !sendsUnsetLimits(info)) return undefined;
-  return `pods cannot be resized in place (fixed in Docker ${OMITS_UNSET_LIMITS})`;
+export function faultUnderDocker({ info, sendsUnsetLimits }: DockerFacts): string | undefined {
+  if (info.CgroupVersion !== '2' || !sendsUnsetLimits) return undefined;
+  return 'pods cannot be resized in place (fixed in Docker 25)';
 }
 
 /** True if an upgrade of Docker may leave this crun unable to start any container. Pure. */

@@ -1,7 +1,7 @@
 /** Checks that Docker's default OCI runtime starts containers, and whether crun could be used. */
 
 import {
-  type DockerInfo,
+  type DockerFacts,
   describeDocker,
   type TrialContainer,
   tryDocker,
@@ -29,11 +29,11 @@ const BEFORE_UPGRADE = 'this crun starts no container under a recent Docker: upg
 /** Finds nothing if Docker does not answer, which the check `docker` reports. */
 export async function checkRuntime(socket: string): Promise<Finding[]> {
   const answered = AbortSignal.timeout(INFO_DEADLINE_MS);
-  const info = (await describeDocker(socket, answered).catch(() => undefined))?.info;
-  if (info === undefined) return [];
-  const { DefaultRuntime: name = 'runc', Runtimes = {} } = info;
+  const facts = await describeDocker(socket, answered).catch(() => undefined);
+  if (facts === undefined) return [];
+  const { DefaultRuntime: name = 'runc', Runtimes = {} } = facts.info;
   const inspect = (container: TrialContainer) =>
-    name === 'runc' ? offerCrun(container, info) : evaluateDefault(name, info);
+    name === 'runc' ? offerCrun(container, facts) : evaluateDefault(name, facts);
   const trial = await tryDocker(socket, inspect, AbortSignal.timeout(TRIAL_DEADLINE_MS));
   if (trial.kind === 'ran') return [trial.found];
   const problem = `Docker's default runtime ${name} cannot run containers, so no pod starts: ${trial.complaint}`;
@@ -44,13 +44,14 @@ export async function checkRuntime(socket: string): Promise<Finding[]> {
 }
 
 /** The finding for a working default runtime other than runc. */
-async function evaluateDefault(name: string, info: DockerInfo): Promise<Finding> {
+async function evaluateDefault(name: string, facts: DockerFacts): Promise<Finding> {
+  const { info } = facts;
   const crun = await versionOfCrun(info.Runtimes?.[name]?.path ?? name);
   if (crun === undefined) return { level: 'ok', detail: `${name} starts containers` };
   const detail = `crun ${crun.version} starts containers`;
   const fault = faultOf(crun, info);
   if (fault) return warning(`${detail}, but ${fault}`, `upgrade crun, or ${BACK_TO_RUNC}`);
-  const ofDocker = faultUnderDocker(info);
+  const ofDocker = faultUnderDocker(facts);
   if (ofDocker) {
     const programs = refusesNewDocker(crun) ? 'crun and then Docker' : 'Docker';
     return warning(`${detail}, but ${ofDocker}`, `upgrade ${programs}, or ${BACK_TO_RUNC}`);
@@ -59,7 +60,8 @@ async function evaluateDefault(name: string, info: DockerInfo): Promise<Finding>
 }
 
 /** The finding for a working runc, which runs `container`. It is never worse than `ok`. */
-async function offerCrun(container: TrialContainer, info: DockerInfo): Promise<Finding> {
+async function offerCrun(container: TrialContainer, facts: DockerFacts): Promise<Finding> {
+  const { info } = facts;
   const fine = (more = '') => ({ level: 'ok', detail: `runc starts containers${more}` }) as const;
   if (!isRoot()) return fine();
   if (await hasHybridCgroups()) return fine('; crun does not support hybrid cgroups');
@@ -71,7 +73,7 @@ async function offerCrun(container: TrialContainer, info: DockerInfo): Promise<F
   const crun = await versionOfCrun(path);
   if (crun === undefined) return fine(`; ${path} does not run`);
   const obstacle =
-    faultOf(crun, info) ?? faultUnderDocker(info) ?? (await tryCrun(crun, container, info));
+    faultOf(crun, info) ?? faultUnderDocker(facts) ?? (await tryCrun(crun, container, info));
   if (obstacle) return fine(`; crun ${crun.version} is no alternative: ${obstacle}`);
   return { ...fine(`, and crun ${crun.version} would too`), advice: stepsFor(crun) };
 }

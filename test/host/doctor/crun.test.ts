@@ -19,11 +19,10 @@ t.test('doctor: a fault of crun is named from its first version until its fix', 
   );
 });
 
-t.test('doctor: crun is advised against under a Docker before 25 with cgroup v2', async (t) => {
-  const faulty = (CgroupVersion: string) =>
-    ['20.10.24+dfsg1', '24.0.2', '25.0.0', '28.2.2', 'dev'].filter((ServerVersion) =>
-      faultUnderDocker({ ServerVersion, CgroupVersion }),
-    );
-  t.strictSame(faulty('2'), ['20.10.24+dfsg1', '24.0.2']);
-  t.strictSame(faulty('1'), []);
+t.test('doctor: crun is advised against under an old Docker with cgroup v2', async (t) => {
+  const fault = (CgroupVersion: string, sendsUnsetLimits: boolean) =>
+    faultUnderDocker({ info: { CgroupVersion }, sendsUnsetLimits });
+  t.match(fault('2', true), /^pods cannot be resized in place/);
+  t.equal(fault('1', true), undefined);
+  t.equal(fault('2', false), undefined);
 });

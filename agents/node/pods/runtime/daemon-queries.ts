@@ -8,11 +8,12 @@ import type { DockerInfo } from './docker/containerd-store.ts';
 import type { RuntimeTrial, TrialContainer } from './docker/trial-container.ts';
 import type { RuntimeChoice } from './open-runtime.ts';
 
-export { OMITS_UNSET_LIMITS, sendsUnsetLimits } from './docker/docker-limits.ts';
 export type { ContainerdFacts, DockerInfo, TrialContainer };
 
 export type DockerFacts = {
   readonly info: DockerInfo;
+  /** True if an update of a container tells the OCI runtime 0 for each unset limit. */
+  readonly sendsUnsetLimits: boolean;
   /** Present with the containerd image store. Rejects if that containerd cannot be asked. */
   readonly askStore?: (signal: AbortSignal) => Promise<unknown>;
 };
@@ -26,9 +27,11 @@ export async function describeDocker(
   const { ContainerdStore, dockerInfo, usesContainerdStore } = await import(
     './docker/containerd-store.ts'
   );
+  const { sendsUnsetLimits } = await import('./docker/docker-limits.ts');
   const info = await dockerInfo(dockerAt(socketPath), signal);
-  if (!usesContainerdStore(info)) return { info };
-  return { info, askStore: (inner) => new ContainerdStore().root(info, inner) };
+  const facts = { info, sendsUnsetLimits: sendsUnsetLimits(info) };
+  if (!usesContainerdStore(info)) return facts;
+  return { ...facts, askStore: (inner) => new ContainerdStore().root(info, inner) };
 }
 
 /** Like `tryRuntime`, but calls `inspect` while the container runs. */

@@ -12,7 +12,7 @@ import type { DockerInfo } from './containerd-store.ts';
 const UNLIMITED_BYTES = 2 ** 63 - 4096;
 
 /** The first major version of Docker in which every release leaves unset limits out of an update. */
-export const OMITS_UNSET_LIMITS = 25;
+const OMITS_UNSET_LIMITS = 25;
 
 /** The limits of a new container. */
 export function limitsConfig(limits: Partial<ContainerLimits>): Docker.HostConfig {
