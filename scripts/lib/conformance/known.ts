@@ -1,4 +1,4 @@
-/** The specs of Kubernetes' suite that Skein is known to fail. They still count as failures. */
+/** The specs of Kubernetes 1.37 that Skein is known to fail. They still count as failures. */
 
 export type KnownDifference = {
   /** Matches the names of the specs. */
@@ -22,10 +22,6 @@ export const KNOWN_DIFFERENCES: readonly KnownDifference[] = [
   {
     specs: /NodePort and HealthCheckNodePort correctly when ExternalTrafficPolicy changes/,
     reason: "a node that calls its own node port reaches other nodes' pods from its tunnel address",
-  },
-  {
-    specs: /Invariant Metrics should enable checking invariant metrics/,
-    reason: 'Skein has no counters that compare the two validators of kube-apiserver',
   },
   {
     specs: /Networking should check kube-proxy urls/,
