@@ -82,7 +82,8 @@ export function* explainTooFewNodes(
     const obstacle = holders.includes(name) ? undefined : obstacleOf(node, sizeBytes);
     if (obstacle) {
       const lacksOnlyRoom = obstacleOf(node, 0) === undefined;
-      const fitsSmallest = obstacleOf(node, SIZE_BYTES_MIN.ext4) === undefined;
+      // A class may demand xfs, whose smallest volume is larger than that of ext4.
+      const fitsSmallest = obstacleOf(node, SIZE_BYTES_MIN.xfs) === undefined;
       obstacles.push({ name, text: `node ${name} ${obstacle}`, lacksOnlyRoom, fitsSmallest });
     }
     yield;
