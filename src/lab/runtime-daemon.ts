@@ -1,6 +1,7 @@
 /** The dockerd or containerd of a lab's host, and the choice of its default OCI runtime. */
 
 import { dirname } from 'node:path';
+import { describeDocker } from '../../agents/node/pods/runtime/daemon-queries.ts';
 import type { RuntimeChoice } from '../../agents/node/pods/runtime/open-runtime.ts';
 import { isAlive, type ProcessId, signalProcess, waitGone } from '../faults/signals.ts';
 import { hasCode, SkeinError } from '../lib/errors.ts';
@@ -23,8 +24,8 @@ const loadTrial = () => import('../../agents/node/pods/runtime/trial.ts');
 
 /**
  * Starts the host's dockerd or containerd unless it runs. At a host's first boot, the daemon must
- * start a container with crun; if it cannot, it is restarted with runc. Throws prerequisite-missing
- * instead if the lab was asked for crun.
+ * start a container with crun, and have no known fault with crun. Otherwise the daemon is restarted
+ * with runc, or this throws prerequisite-missing if the lab was asked for crun.
  */
 export async function ensureRuntime(lab: LabSession, host: HostPlan): Promise<void> {
   const chosen = lab.state.ociRuntimes?.[host.name];
@@ -37,11 +38,10 @@ export async function ensureRuntime(lab: LabSession, host: HostPlan): Promise<vo
   if (oci.name === 'crun') {
     const daemon = await configureAndRunDaemon(lab, host, oci);
     const endpoint = endpointOf(lab.state, host.name, await lab.initOf(host));
-    const { tryRuntime } = await loadTrial();
-    const complaint = await tryRuntime(endpoint, AbortSignal.timeout(TRIAL_DEADLINE_MS));
-    if (complaint !== undefined) {
+    const obstacle = await obstacleToCrun(endpoint, oci.path);
+    if (obstacle !== undefined) {
       await stopDaemon(daemon, `${daemonOf(lab.state, host.name)} of ${host.name}`);
-      oci = { name: 'runc', why: `${oci.path} starts no container: ${complaint}` };
+      oci = { name: 'runc', why: obstacle };
     }
   }
   if (oci.name === 'runc' && lab.state.ociRuntime === 'crun') {
@@ -55,6 +55,16 @@ export async function ensureRuntime(lab: LabSession, host: HostPlan): Promise<vo
 export function endpointOf(daemons: LabDaemons, host: string, init: ProcessId): RuntimeChoice {
   const name = runtimeOf(daemons, host);
   return { name, socketPath: pathInHost(init, RUNTIMES[name].socket) };
+}
+
+/** Why the running daemon at `endpoint` should not keep its default runtime, the crun at `path`. */
+async function obstacleToCrun(endpoint: RuntimeChoice, path: string): Promise<string | undefined> {
+  const signal = AbortSignal.timeout(TRIAL_DEADLINE_MS);
+  const complaint = await (await loadTrial()).tryRuntime(endpoint, signal);
+  if (complaint !== undefined) return `${path} starts no container: ${complaint}`;
+  if (endpoint.name !== 'docker') return undefined;
+  const { crunFault } = await describeDocker(endpoint.socketPath, signal);
+  return crunFault && `under ${path}, ${crunFault}`;
 }
 
 function candidateOf(state: LabState, host: HostPlan): OciRuntime {

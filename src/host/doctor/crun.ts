@@ -3,7 +3,6 @@
 import { mkdtemp, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import type {
-  DockerFacts,
   DockerInfo,
   TrialContainer,
 } from '../../../agents/node/pods/runtime/daemon-queries.ts';
@@ -34,15 +33,6 @@ export function faultOf(
   const { from, until } = LOSES_DEVICES;
   if (CgroupDriver !== 'systemd' || isBefore(version, from) || !isBefore(version, until)) return;
   return `a container loses its devices when its pod is resized (fixed in crun ${until})`;
-}
-
-/**
- * A known fault of every crun under this Docker. An old Docker puts a limit of kernel memory into
- * each update of a container, and crun refuses that limit with cgroup v2. Pure.
- */
-export function faultUnderDocker({ info, sendsUnsetLimits }: DockerFacts): string | undefined {
-  if (info.CgroupVersion !== '2' || !sendsUnsetLimits) return undefined;
-  return 'pods cannot be resized in place (fixed in Docker 25)';
 }
 
 /** True if an upgrade of Docker may leave this crun unable to start any container. Pure. */

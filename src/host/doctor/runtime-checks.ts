@@ -12,7 +12,6 @@ import {
   CRUN_GAIN,
   type Crun,
   faultOf,
-  faultUnderDocker,
   hasHybridCgroups,
   refusesNewDocker,
   tryCrun,
@@ -44,24 +43,23 @@ export async function checkRuntime(socket: string): Promise<Finding[]> {
 }
 
 /** The finding for a working default runtime other than runc. */
-async function evaluateDefault(name: string, facts: DockerFacts): Promise<Finding> {
-  const { info } = facts;
+export async function evaluateDefault(name: string, facts: DockerFacts): Promise<Finding> {
+  const { info, crunFault } = facts;
   const crun = await versionOfCrun(info.Runtimes?.[name]?.path ?? name);
   if (crun === undefined) return { level: 'ok', detail: `${name} starts containers` };
   const detail = `crun ${crun.version} starts containers`;
   const fault = faultOf(crun, info);
   if (fault) return warning(`${detail}, but ${fault}`, `upgrade crun, or ${BACK_TO_RUNC}`);
-  const ofDocker = faultUnderDocker(facts);
-  if (ofDocker) {
+  if (crunFault) {
     const programs = refusesNewDocker(crun) ? 'crun and then Docker' : 'Docker';
-    return warning(`${detail}, but ${ofDocker}`, `upgrade ${programs}, or ${BACK_TO_RUNC}`);
+    return warning(`${detail}, but ${crunFault}`, `upgrade ${programs}, or ${BACK_TO_RUNC}`);
   }
   return { level: 'ok', detail, ...(refusesNewDocker(crun) && { advice: BEFORE_UPGRADE }) };
 }
 
 /** The finding for a working runc, which runs `container`. It is never worse than `ok`. */
 async function offerCrun(container: TrialContainer, facts: DockerFacts): Promise<Finding> {
-  const { info } = facts;
+  const { info, crunFault } = facts;
   const fine = (more = '') => ({ level: 'ok', detail: `runc starts containers${more}` }) as const;
   if (!isRoot()) return fine();
   if (await hasHybridCgroups()) return fine('; crun does not support hybrid cgroups');
@@ -72,8 +70,7 @@ async function offerCrun(container: TrialContainer, facts: DockerFacts): Promise
   }
   const crun = await versionOfCrun(path);
   if (crun === undefined) return fine(`; ${path} does not run`);
-  const obstacle =
-    faultOf(crun, info) ?? faultUnderDocker(facts) ?? (await tryCrun(crun, container, info));
+  const obstacle = faultOf(crun, info) ?? crunFault ?? (await tryCrun(crun, container, info));
   if (obstacle) return fine(`; crun ${crun.version} is no alternative: ${obstacle}`);
   return { ...fine(`, and crun ${crun.version} would too`), advice: stepsFor(crun) };
 }

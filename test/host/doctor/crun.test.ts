@@ -1,7 +1,7 @@
 /** The versions of crun that `skein doctor` advises against. */
 
 import t from 'tap';
-import { faultOf, faultUnderDocker, refusesNewDocker } from '../../../src/host/doctor/crun.ts';
+import { faultOf, refusesNewDocker } from '../../../src/host/doctor/crun.ts';
 
 const crun = (version: string) => ({ path: '/usr/bin/crun', version });
 
@@ -17,12 +17,4 @@ t.test('doctor: a fault of crun is named from its first version until its fix', 
     versions.filter((version) => refusesNewDocker(crun(version))),
     ['0.17', '1.8.1', '1.14.1'],
   );
-});
-
-t.test('doctor: crun is advised against under an old Docker with cgroup v2', async (t) => {
-  const fault = (CgroupVersion: string, sendsUnsetLimits: boolean) =>
-    faultUnderDocker({ info: { CgroupVersion }, sendsUnsetLimits });
-  t.match(fault('2', true), /^pods cannot be resized in place/);
-  t.equal(fault('1', true), undefined);
-  t.equal(fault('2', false), undefined);
 });

@@ -12,8 +12,8 @@ export type { ContainerdFacts, DockerInfo, TrialContainer };
 
 export type DockerFacts = {
   readonly info: DockerInfo;
-  /** True if an update of a container tells the OCI runtime 0 for each unset limit. */
-  readonly sendsUnsetLimits: boolean;
+  /** What fails if crun is this Docker's OCI runtime, whatever the version of crun. */
+  readonly crunFault: string | undefined;
   /** Present with the containerd image store. Rejects if that containerd cannot be asked. */
   readonly askStore?: (signal: AbortSignal) => Promise<unknown>;
 };
@@ -27,9 +27,9 @@ export async function describeDocker(
   const { ContainerdStore, dockerInfo, usesContainerdStore } = await import(
     './docker/containerd-store.ts'
   );
-  const { sendsUnsetLimits } = await import('./docker/docker-limits.ts');
+  const { crunFaultUnder } = await import('./docker/docker-limits.ts');
   const info = await dockerInfo(dockerAt(socketPath), signal);
-  const facts = { info, sendsUnsetLimits: sendsUnsetLimits(info) };
+  const facts = { info, crunFault: crunFaultUnder(info) };
   if (!usesContainerdStore(info)) return facts;
   return { ...facts, askStore: (inner) => new ContainerdStore().root(info, inner) };
 }

@@ -28,10 +28,15 @@ export function limitsConfig(limits: Partial<ContainerLimits>): Docker.HostConfi
 /**
  * The new limits of a running container. If Docker would pass a missing memory limit on as 0, the
  * largest limit takes its place: runc ignores a 0, but crun writes it to the cgroup. Cgroup v1
- * refuses that write, and cgroup v2 kills the container.
+ * refuses that write, and cgroup v2 kills the container. A container whose `ociRuntime` is runc
+ * keeps no limit, because release 0.5.0 would take the largest limit for a real one.
  */
-export function resizeConfig(limits: ContainerLimits, info: DockerInfo): Docker.HostConfig {
-  const needsLimit = limits.memoryBytes === 0 && sendsUnsetLimits(info);
+export function resizeConfig(
+  limits: ContainerLimits,
+  info: DockerInfo,
+  ociRuntime: string | undefined,
+): Docker.HostConfig {
+  const needsLimit = limits.memoryBytes === 0 && ociRuntime !== 'runc' && sendsUnsetLimits(info);
   return limitsConfig(needsLimit ? { ...limits, memoryBytes: UNLIMITED_BYTES } : limits);
 }
 
@@ -42,7 +47,16 @@ export function limitsIn(config: Docker.HostConfig): ContainerLimits {
   return { cpuShares: CpuShares, cpuQuotaUs: CpuQuota, memoryBytes };
 }
 
+/**
+ * The fault that every crun has under this Docker, if any. The unset limits that an old Docker sends
+ * include one for kernel memory, and crun refuses that limit with cgroup v2.
+ */
+export function crunFaultUnder(info: DockerInfo): string | undefined {
+  if (info.CgroupVersion !== '2' || !sendsUnsetLimits(info)) return undefined;
+  return `pods cannot be resized in place (fixed in Docker ${OMITS_UNSET_LIMITS})`;
+}
+
 /** True if this Docker, when it updates a container, tells the OCI runtime 0 for each unset limit. */
-export function sendsUnsetLimits({ ServerVersion = '' }: DockerInfo): boolean {
+function sendsUnsetLimits({ ServerVersion = '' }: DockerInfo): boolean {
   return Number.parseInt(ServerVersion, 10) < OMITS_UNSET_LIMITS;
 }

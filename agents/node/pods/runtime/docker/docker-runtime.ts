@@ -293,8 +293,10 @@ export class DockerRuntime implements ContainerRuntime {
 
   async resize(id: string, limits: ContainerLimits, signal: AbortSignal): Promise<void> {
     await this.#call('resizing the container', signal, async () => {
-      const config = resizeConfig(limits, await dockerInfo(this.#docker, signal));
-      await this.#docker.getContainer(id).update({ ...config, abortSignal: signal });
+      const container = this.#docker.getContainer(id);
+      const { Runtime } = (await container.inspect({ abortSignal: signal })).HostConfig;
+      const config = resizeConfig(limits, await dockerInfo(this.#docker, signal), Runtime);
+      await container.update({ ...config, abortSignal: signal });
     });
   }
 

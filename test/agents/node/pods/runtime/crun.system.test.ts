@@ -1,4 +1,4 @@
-/** The runtime port under the machine's crun, and commands, in which crun differs from runc. */
+/** Runs the runtime conformance suite under crun, and tests where crun's exec differs from runc's. */
 
 import { readFile, writeFile } from 'node:fs/promises';
 import t from 'tap';
