@@ -4,6 +4,7 @@
  * which the caller may yield.
  */
 
+import { close } from 'node:fs';
 import { SkeinError } from '../errors.ts';
 import { koffi } from './ffi.ts';
 
@@ -30,7 +31,7 @@ const TYPE_MASK = 0x3fff;
 const NESTED = 0x8000;
 
 type Call = (...args: readonly unknown[]) => number | bigint;
-let calls: Readonly<Record<'socket' | 'send' | 'receive' | 'close', Call>> | undefined;
+let calls: Readonly<Record<'socket' | 'send' | 'receive', Call>> | undefined;
 
 function load(): NonNullable<typeof calls> {
   const libc = koffi.load('libc.so.6');
@@ -40,7 +41,6 @@ function load(): NonNullable<typeof calls> {
     receive: libc.func(
       'intptr_t recv(int fd, _Out_ uint8_t *data, size_t size, int flags)',
     ) as never,
-    close: libc.func('int close(int fd)') as unknown as Call,
   };
 }
 
@@ -88,8 +88,13 @@ export class NetlinkSocket {
     }
   }
 
+  /**
+   * Closes the socket in libuv's thread pool. Soon after a change of nftables, the kernel blocks the
+   * close of any netfilter socket until it has freed the old rules, which can take tens of
+   * milliseconds.
+   */
   close(): void {
-    calls?.close(this.#fd);
+    close(this.#fd, () => {});
   }
 }
 
