@@ -5,7 +5,7 @@
  * loader caches the code after it has run, so the cache includes the functions that were needed.
  */
 
-import { closeSync, fstatSync, openSync, readSync } from 'node:fs';
+import { closeSync, existsSync, fstatSync, openSync, readSync } from 'node:fs';
 import { createRequire, getCompileCacheDir } from 'node:module';
 import { basename, join } from 'node:path';
 import { pathToFileURL } from 'node:url';
@@ -139,6 +139,8 @@ function readUnpooled(file: string): Buffer {
  * damaged, or is still being written.
  */
 function readCode(file: string, sourceSum: number): Buffer | undefined {
+  // At a first start hundreds of files are missing, and an exception for each would delay the start.
+  if (!existsSync(file)) return undefined;
   try {
     const bytes = readUnpooled(file);
     const code = bytes.subarray(SUM_BYTES);
