@@ -211,7 +211,7 @@ t.test('why: a claim that is too large for the nodes may request less', async (t
   await scene.settle(() => scene.explain(clone)?.reason === 'TooFewNodesForCopies');
   t.notOk(advisesLess(clone), 'not a clone, which must be as large as its source');
   await reportSpace(scene, 'b', undefined, 299);
-  t.notOk(advisesLess(claim), 'not if a node lacks room for the smallest volume');
+  t.notOk(advisesLess(claim), 'not if a node lacks room for the smallest xfs volume');
   await reportSpace(scene, 'b', 'socat is missing');
   t.notOk(advisesLess(claim), 'not if a node can hold no copy at all');
 });

@@ -29,7 +29,7 @@ export function limitsConfig(limits: Partial<ContainerLimits>): Docker.HostConfi
  * The new limits of a running container. If Docker would pass a missing memory limit on as 0, the
  * largest limit takes its place: runc ignores a 0, but crun writes it to the cgroup. Cgroup v1
  * refuses that write, and cgroup v2 kills the container. A container whose `ociRuntime` is runc
- * keeps no limit, because release 0.5.0 would take the largest limit for a real one.
+ * gets no substitute, because after a downgrade release 0.5.0 would take it for a real limit.
  */
 export function resizeConfig(
   limits: ContainerLimits,
