@@ -40,12 +40,12 @@ await guest.powerOn(4096);
 const asUser = (script: string) =>
   guest.run(`cd ${CHECKOUT}; runuser -u ada -- sh -e 2>&1`, script);
 
-// The guest reaches no mirror. Its apt has all packages in its cache, except this one.
+// The guest reaches no mirror. Its apt has all packages in its cache, except these.
 const downloads = testdir(t);
-const download = [downloads, 'amd64', 'wireguard-go'];
+const download = [downloads, 'amd64', 'wireguard-go', 'crun', 'libyajl2'];
 await runTool(`${ROOT}/scripts/lib/download-debian.sh`, download);
-await guest.put(join(downloads, ...(await readdir(downloads))), '/srv/wireguard-go.deb');
-await guest.run(`dpkg -i /srv/wireguard-go.deb
+for (const name of await readdir(downloads)) await guest.put(join(downloads, name), `/srv/${name}`);
+await guest.run(`dpkg -i /srv/*.deb
   echo 'Acquire::http::Proxy "http://127.0.0.1:1"; Acquire::Retries 0;' > /etc/apt/apt.conf.d/offline
   useradd --create-home ada; echo 'ada ALL=(ALL) NOPASSWD: ALL' > /etc/sudoers.d/ada
   echo "127.0.1.1 $(hostname)" >> /etc/hosts
