@@ -8,10 +8,10 @@ import { LabCluster, labDown, labLoadImage, labUp, readState } from '../../src/l
 import { messageOf } from '../../src/lib/errors.ts';
 import { runCommand } from '../../src/lib/linux/command.ts';
 import { HELP, parseRequest, type RunRequest } from '../lib/conformance/arguments.ts';
-import { type GinkgoRun, logOf, runGinkgo } from '../lib/conformance/ginkgo.ts';
+import { logOf, runGinkgo, runRounds, type SuiteRun } from '../lib/conformance/ginkgo.ts';
 import { KNOWN_DIFFERENCES } from '../lib/conformance/known.ts';
 import type { SuiteReport } from '../lib/conformance/report.ts';
-import { selectionFlags } from '../lib/conformance/selection.ts';
+import { roundsOf, selectionFlags } from '../lib/conformance/selection.ts';
 import { verdictOf } from '../lib/conformance/verdict.ts';
 
 /** A lab's pods tolerate a lost node for 2 s, but the specs expect Kubernetes' default. */
@@ -45,10 +45,7 @@ async function listSpecs(request: RunRequest, signal: AbortSignal): Promise<stri
 }
 
 /** Puts each node into a zone of its own, because specs of routing by zone need three zones. */
-async function labelZones(
-  run: Omit<GinkgoRun, 'ginkgoFlags' | 'suiteFlags'>,
-  hosts: readonly string[],
-): Promise<void> {
+async function labelZones(run: SuiteRun, hosts: readonly string[]): Promise<void> {
   const options = { env: { HOME: run.directory, KUBECONFIG: run.kubeconfig }, signal: run.signal };
   for (const host of hosts) {
     const label = `topology.kubernetes.io/zone=zone-${host}`;
@@ -59,7 +56,11 @@ async function labelZones(
 /**
  * Runs the chosen specs in a new lab. The logs of the suite and of the nodes are kept afterwards.
  */
-async function runInLab(request: RunRequest, signal: AbortSignal): Promise<SuiteReport> {
+async function runInLab(
+  request: RunRequest,
+  chosen: readonly string[],
+  signal: AbortSignal,
+): Promise<SuiteReport> {
   const { programs, lab } = request;
   if (await readState(lab)) {
     throw new Error(
@@ -78,14 +79,13 @@ async function runInLab(request: RunRequest, signal: AbortSignal): Promise<Suite
     for (const archive of request.images) await labLoadImage(lab, archive, report);
     const cluster = await LabCluster.open(lab);
     const directory = await mkdtemp(join(tmpdir(), `skein-${lab}-`));
-    report(`the suite runs; its log is ${logOf(directory, 'suite')}`);
-    const ginkgoFlags = [`--procs=${request.parallel}`, ...selectionFlags(request.choice)];
     // Only the first of the suite's processes counts the nodes. Without this flag, the others skip
     // every spec that needs two nodes.
     const suiteFlags = [`--num-nodes=${cluster.hosts.length}`, ...request.suiteFlags];
-    const run = { programs, directory, name: 'suite', kubeconfig, signal };
+    const run = { programs, directory, kubeconfig, suiteFlags, signal };
     await labelZones(run, cluster.hosts);
-    const { results, problems } = await runGinkgo({ ...run, ginkgoFlags, suiteFlags });
+    const rounds = roundsOf(request.choice, chosen, request.parallel);
+    const { results, problems } = await runRounds(run, rounds, report);
     for (const host of cluster.hosts) {
       await copyFile(join(cluster.directory(host), 'skein.log'), logOf(directory, host));
     }
@@ -114,7 +114,8 @@ async function main(args: readonly string[]): Promise<number> {
     return 0;
   }
   report(`${chosen.length} specs are chosen`);
-  const verdict = verdictOf(chosen, await runInLab(request, stop.signal), KNOWN_DIFFERENCES);
+  const suiteReport = await runInLab(request, chosen, stop.signal);
+  const verdict = verdictOf(chosen, suiteReport, KNOWN_DIFFERENCES);
   console.log(verdict.text);
   return verdict.isAsKnown ? 0 : 1;
 }

@@ -4,11 +4,13 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdir, open, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import { messageOf } from '../../../src/lib/errors.ts';
 import { ifMissing } from '../../../src/lib/missing-files.ts';
 import type { Programs } from './arguments.ts';
 import { parseReport, type SuiteReport } from './report.ts';
+import type { Round } from './selection.ts';
 
-export type GinkgoRun = {
+type GinkgoRun = {
   readonly programs: Programs;
   /** Gets the files `<name>.log` and `<name>.json`. */
   readonly directory: string;
@@ -20,10 +22,40 @@ export type GinkgoRun = {
   readonly signal: AbortSignal;
 };
 
+/** The settings that all rounds of a run share. */
+export type SuiteRun = Omit<GinkgoRun, 'name' | 'ginkgoFlags'>;
+
 /** Only meant to end a run that hangs. Ginkgo's default of one hour is too short on two cores. */
 const SUITE_DEADLINE = '8h';
 
 export const logOf = (directory: string, name: string): string => join(directory, `${name}.log`);
+
+/**
+ * Runs the rounds in order, and joins their reports. Rejects if the first round writes no report.
+ * If a later round writes none, that is listed as a problem, so that the earlier results are kept.
+ */
+export async function runRounds(
+  run: SuiteRun,
+  rounds: readonly Round[],
+  print: (line: string) => void,
+): Promise<SuiteReport> {
+  const reports: SuiteReport[] = [];
+  for (const [index, round] of rounds.entries()) {
+    const log = logOf(run.directory, round.name);
+    print(`the suite runs (round ${index + 1} of ${rounds.length}); its log is ${log}`);
+    const suiteFlags = [...run.suiteFlags, ...round.suiteFlags];
+    const report = await runGinkgo({ ...run, ...round, suiteFlags }).catch((error: unknown) => {
+      if (index === 0) throw error;
+      return { results: [], problems: [messageOf(error)] };
+    });
+    reports.push(report);
+    if (run.signal.aborted) break;
+  }
+  return {
+    results: reports.flatMap(({ results }) => results),
+    problems: reports.flatMap(({ problems }) => problems),
+  };
+}
 
 /** Rejects if Ginkgo writes no report, as after a flag that it does not know. */
 export async function runGinkgo(run: GinkgoRun): Promise<SuiteReport> {

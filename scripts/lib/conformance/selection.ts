@@ -39,6 +39,43 @@ const LEFT_OUT: readonly string[] = [
   String.raw`\[sig-storage\] Volume metrics `,
 ];
 
+/**
+ * A spec that must not run beside others, although the suite does not mark it Serial. The spec adds
+ * a ServiceCIDR of 203.0.113.0/24, and two other specs give a Service an external address in that
+ * range. Unlike Kubernetes, Skein refuses an external address in a range of cluster IPs.
+ */
+const RUNS_ALONE = 'should create Services and serve on different Service CIDRs';
+
+/** One start of Ginkgo. */
+export type Round = {
+  /** The name of the round's log. */
+  readonly name: string;
+  readonly ginkgoFlags: readonly string[];
+  /** Flags of the suite that only this round gets. */
+  readonly suiteFlags: readonly string[];
+};
+
+/** Divides the specs that `choice` selects, whose names are `chosen`, into consecutive rounds. */
+export function roundsOf(choice: Choice, chosen: readonly string[], parallel: number): Round[] {
+  const runsAlone = (spec: string): boolean => spec.includes(RUNS_ALONE);
+  const rounds: Round[] = [];
+  if (!chosen.every(runsAlone)) {
+    const ginkgoFlags = [`--procs=${parallel}`, ...selectionFlags(choice), `--skip=${RUNS_ALONE}`];
+    rounds.push({ name: 'suite', ginkgoFlags, suiteFlags: [] });
+  }
+  // This round is the last one, because a deleted ServiceCIDR stays until its Services are gone,
+  // and could still make later specs fail.
+  if (chosen.some(runsAlone)) {
+    rounds.push({
+      name: 'service-cidr',
+      ginkgoFlags: [`--focus=${RUNS_ALONE}`],
+      // With --report-dir, this round's JUnit report would otherwise replace the first round's.
+      suiteFlags: ['--report-prefix=service-cidr'],
+    });
+  }
+  return rounds;
+}
+
 export function selectionFlags({ only, focus, skip }: Choice): string[] {
   const groups = only === undefined ? GROUPS : [only];
   return [
