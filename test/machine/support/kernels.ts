@@ -108,7 +108,9 @@ async function qemuOptions(boot: Boot, parameters: string[]): Promise<string[]> 
     ...['-kernel', `${image}/kernel`, '-initrd', `${image}/initrd`],
     ...['-append', [...parameters, ...EMULATED, ...system].join(' ')],
     // With cache=unsafe flushes do not wait for this machine's disk, yet outlast qemu's end.
-    ...['-drive', `file=${disk},if=virtio,cache=unsafe`],
+    // A guest of user-mode Linux holds a read lock on the whole root image, and qemu mistakes that
+    // lock for a conflict. No guest writes to the image, so qemu need not lock the image.
+    ...['-drive', `file=${disk},if=virtio,cache=unsafe,backing.file.locking=off`],
     ...['-netdev', `tap,id=link,ifname=${TAP},script=no,downscript=no`],
     ...['-device', `virtio-net-pci,netdev=link,mac=${host.mac},romfile=`],
   ];
