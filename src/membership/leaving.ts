@@ -33,15 +33,28 @@ export function serveLeaving(
 }
 
 /**
- * Asks for this node's removal. Rejects like removeNode; the answer may be lost after a success,
- * which `removed` in cluster.json shows.
+ * Resolves when `request`, this node's request for its own removal, succeeds, or as soon as the
+ * node is told of its removal. A removal closes the node's connections, so the request may fail
+ * although the node was removed. The member that tells the node finishes the removal afterwards.
  */
-export async function requestLeave(mesh: Pick<Mesh, 'peers' | 'request'>): Promise<object> {
+export async function finishLeave(
+  request: Promise<unknown>,
+  membership: { readonly whenRemoved: Promise<void> },
+): Promise<object> {
+  await Promise.race([request, membership.whenRemoved]);
+  return {};
+}
+
+/**
+ * Asks for this replica's removal. Rejects like removeNode, and may also reject after a successful
+ * removal, which `finishLeave` allows for.
+ */
+export async function requestLeave(mesh: Pick<Mesh, 'peers' | 'request'>): Promise<void> {
   let why = 'no other member is connected';
   for (const { peer } of mesh.peers().filter((one) => one.connected && !one.witness)) {
     try {
       await askPeer(mesh, LEAVE, { peer });
-      return {};
+      return;
     } catch (error) {
       // Try the next member if this one is stopping or busy, or runs release 0.2.0, which does not
       // serve the message.

@@ -98,7 +98,7 @@ async function startReplica(bare: Starting, thread: ConsensusThread): Promise<Ru
   checkApiAddress(core, config);
   if (starting.simulation === undefined) await recordHostChanges(config, core.cluster);
   return {
-    ...(await startServices(context, features, clocks)),
+    ...(await startServices(context, features, { clocks, membership })),
     detectedAddresses: core.detectedAddresses,
     transferLeadership: () => transferLeadership(core, shared),
   };

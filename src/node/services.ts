@@ -25,6 +25,7 @@ import type { Logger } from '../lib/logger.ts';
 import { VERSION } from '../lib/version.ts';
 import { acceptJoin } from '../membership/joining/accept-join.ts';
 import { tokenSecret } from '../membership/joining/join-tokens.ts';
+import type { StartedMembership } from '../membership/joining/membership.ts';
 import { serveLeaving } from '../membership/leaving.ts';
 import { Liveness } from '../membership/liveness/liveness.ts';
 import { memberOfNode } from '../membership/members.ts';
@@ -86,7 +87,7 @@ const NO_LINES = { quotes: [], unasked: [] };
 export async function startServices(
   context: NodeContext,
   features: ReplicaFeatures,
-  clocks: NodeClocks,
+  { clocks, membership }: { readonly clocks: NodeClocks; readonly membership: StartedMembership },
 ): Promise<Services> {
   const { core, config, shared, stops, signal, begin } = context;
   const { mesh, inbox, actors, store, consensus, keyring } = core;
@@ -247,7 +248,11 @@ export async function startServices(
   };
   const controlled = { actors, secrets, rotation, images, client, health: () => health.report() };
   control.resolve(
-    await serveControlSocket(context, { ...controlled, companyCertificate }, featureRoutes),
+    await serveControlSocket(
+      context,
+      { ...controlled, membership, companyCertificate },
+      featureRoutes,
+    ),
   );
   for (const parts of featureParts) parts.onStarted?.();
   return { pods, addresses };

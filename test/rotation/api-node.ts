@@ -15,7 +15,10 @@ import { createLogger, silentLogger } from '../../src/lib/logger.ts';
 import { createMetrics } from '../../src/lib/metrics.ts';
 import { entropyRandom } from '../../src/lib/random.ts';
 import { VERSION as version } from '../../src/lib/version.ts';
-import { startMembership } from '../../src/membership/joining/membership.ts';
+import {
+  type StartedMembership,
+  startMembership,
+} from '../../src/membership/joining/membership.ts';
 import { Liveness } from '../../src/membership/liveness/liveness.ts';
 import { startControllers } from '../../src/node/agents/controllers.ts';
 import { connectNodeLeases } from '../../src/node/agents/node-leases.ts';
@@ -95,16 +98,8 @@ export async function startApiNode(settings: ApiNodeSettings, token?: string): P
     await core.consensus.replayed;
     const begin = async () => {};
     const opened = await openRuntime({ name: 'docker', socketPath: '/nonexistent' });
-    const client = await startServices({
-      ...opened,
-      core,
-      config,
-      paths,
-      shared,
-      stops,
-      signal,
-      begin,
-    });
+    const context = { ...opened, core, config, paths, shared, stops, signal, begin };
+    const client = await startServices(context, membership);
     return { core, client, stop: () => stops.run() };
   } catch (error) {
     await stops.run();
@@ -112,7 +107,7 @@ export async function startApiNode(settings: ApiNodeSettings, token?: string): P
   }
 }
 
-async function startServices(context: NodeContext): Promise<Client> {
+async function startServices(context: NodeContext, membership: StartedMembership): Promise<Client> {
   const { core, config, paths, shared, stops } = context;
   const { encryption } = core.state;
   const secrets = new SecretsAtRest({ ...shared, ...core, encryption }, { takeOver: true });
@@ -147,6 +142,7 @@ async function startServices(context: NodeContext): Promise<Client> {
   const routes = controlRoutes({
     ...shared,
     core,
+    membership,
     config,
     client,
     actors,

@@ -89,15 +89,22 @@ export const NEWER_MEMBERS = declareMessage({
 
 const ANNOUNCE_BACKOFF = { initialMs: 100, maxMs: 5000 };
 
-/** Starts following. Returns the function that stops it, after pending writes to disk. */
-export function startMembership(components: MembershipComponents): { stop(): Promise<void> } {
-  const membership = new Membership(components);
-  return { stop: () => membership.stop() };
+export type StartedMembership = {
+  /** Resolves when this node learns of its removal, before `cluster.json` records the removal. */
+  readonly whenRemoved: Promise<void>;
+  /** Stops following, and resolves after the pending writes of `cluster.json`. */
+  stop(): Promise<void>;
+};
+
+/** Starts following the member records. */
+export function startMembership(components: MembershipComponents): StartedMembership {
+  return new Membership(components);
 }
 
 class Membership {
   readonly #components: MembershipComponents;
   readonly #stopping = new AbortController();
+  readonly #removal = Promise.withResolvers<void>();
   readonly #unfollow: () => void;
   #file: ClusterFile;
   #writing = Promise.resolve();
@@ -143,6 +150,10 @@ class Membership {
     const startMs = components.clock.monotonicMs();
     core.supersession.follow((succession) => this.#onSuperseded(succession, startMs));
     void this.#announce(0);
+  }
+
+  get whenRemoved(): Promise<void> {
+    return this.#removal.promise;
   }
 
   async stop(): Promise<void> {
@@ -317,6 +328,7 @@ class Membership {
   #endAsRemoved(): void {
     if (this.#removed || this.#stopping.signal.aborted) return;
     this.#removed = true;
+    this.#removal.resolve();
     const { paths, onRemoved } = this.#components;
     this.#write({ ...this.#file, removed: true });
     const error = removedError(this.#file.clusterId, paths.root);

@@ -22,7 +22,8 @@ import {
   type TokenInfo,
   tokenDeletions,
 } from '../../membership/joining/join-tokens.ts';
-import { requestLeave } from '../../membership/leaving.ts';
+import type { StartedMembership } from '../../membership/joining/membership.ts';
+import { finishLeave, requestLeave } from '../../membership/leaving.ts';
 import { readMembers } from '../../membership/members.ts';
 import { addPodRange } from '../../membership/pod-ranges.ts';
 import { removeNode } from '../../membership/removal.ts';
@@ -44,6 +45,7 @@ import { reportRotation, reportStatus, withWorkers } from './status-report.ts';
 
 export type ControlComponents = {
   readonly core: ClusterCore;
+  readonly membership: Pick<StartedMembership, 'whenRemoved'>;
   readonly config: NodeConfig;
   readonly clock: Clock;
   readonly client: Client;
@@ -143,12 +145,13 @@ export function controlRoutes(components: ControlComponents): ControlRoutes {
 }
 
 /** Returns the routes of `skein remove` and `skein uninstall`. */
-function removalRoutes({ core, config, client, clock, log }: ControlComponents): ControlRoutes {
+function removalRoutes(components: ControlComponents): ControlRoutes {
+  const { core, membership, config, client, clock, log } = components;
   const { store, consensus, mesh, cluster } = core;
   const riskOf = (node: string) => volumesAtRisk({ store, cluster, clock }, node);
   return {
     'GET /leave': async () => ({ risk: await riskOf(config.nodeName) }),
-    'POST /leave': () => requestLeave(mesh),
+    'POST /leave': () => finishLeave(requestLeave(mesh), membership),
     'DELETE /nodes/': async ({ force }, path) => {
       const node = path.slice('/nodes/'.length);
       await store.readBarrier();

@@ -9,6 +9,7 @@ import type { Clock } from '../../lib/clock.ts';
 import { SkeinError } from '../../lib/errors.ts';
 import { ifMissing } from '../../lib/missing-files.ts';
 import { VERSION } from '../../lib/version.ts';
+import { finishLeave } from '../../membership/leaving.ts';
 import { volumesAtRisk } from '../../membership/stored-volumes.ts';
 import { readWorkers, workerOfNode } from '../../membership/worker-records.ts';
 import type { ManifestStatus } from '../../resources/manifest.ts';
@@ -54,10 +55,7 @@ export function workerRoutes(components: WorkerControlComponents): ControlRoutes
     'GET /workers': () => readWorkers(core.store).map((one) => ofWorker(core.store, one, false)),
     'GET /manifests': () => skippedManifests(config),
     'GET /leave': async () => ({ risk: await volumesAtRisk({ ...core, clock }, config.nodeName) }),
-    'POST /leave': async () => {
-      await core.uplink.request(WORKER_LEAVE, {});
-      return {};
-    },
+    'POST /leave': () => finishLeave(core.uplink.request(WORKER_LEAVE, {}), core.membership),
     'POST /chaos/stop': () => core.uplink.request(WORKER_CHAOS_STOP, {}),
     'POST /images': new ControlUpload(async (archive) => ({
       names: await images.load(archive),

@@ -41,6 +41,7 @@ export class WorkerMembership {
   readonly #components: WorkerMembershipComponents;
   readonly #hints: readonly string[];
   readonly #unfollow: readonly (() => void)[];
+  readonly #removal = Promise.withResolvers<void>();
   #file: WorkerFile;
   #writing = Promise.resolve();
   #isEnded = false;
@@ -106,9 +107,15 @@ export class WorkerMembership {
 
   removed(): void {
     if (this.#isEnded) return;
+    this.#removal.resolve();
     this.#update({ removed: true });
     this.#isEnded = true;
     void this.#writing.then(() => this.#components.onEnd('removed'));
+  }
+
+  /** Resolves when this node learns of its removal, before `cluster.json` records the removal. */
+  get whenRemoved(): Promise<void> {
+    return this.#removal.promise;
   }
 
   /** Resolves after pending writes. */
