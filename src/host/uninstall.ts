@@ -199,7 +199,8 @@ async function leaveCluster(
     pid === undefined
       ? 'it does not run (skein up)'
       : await callControl(dataPaths(dataDir).socket, request).then(() => undefined, messageOf);
-  // A removed node stops, so its answer may be lost. It tries to save `removed` first.
+  // A removed node stops, so its answer may be lost. Before the node stops, it tries to save
+  // `removed` in cluster.json, so that file can still show that the removal succeeded.
   if (why === undefined || (await clusterFileOf(dataDir))?.removed) {
     report(`${node} has left the cluster`);
     // A node that has left stops its containers and then exits.
