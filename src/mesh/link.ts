@@ -129,6 +129,7 @@ export class Link {
   #phase: Phase;
   #used = true;
 
+  /** `connection` must be open. */
   constructor(connection: Connection, options: LinkOptions) {
     this.peer = connection.remotePeer.toString();
     this.connection = connection;
@@ -147,8 +148,14 @@ export class Link {
     );
     this.#phase = { kind: 'handshake', deadline, ready, control: undefined };
     connection.addEventListener('close', () => this.#down('the connection closed'));
-    if (connection.status !== 'open') this.#down('the connection closed');
-    else if (this.dialledByUs) void this.#openControl();
+  }
+
+  /**
+   * Begins the handshake. A failed write can take the link down before this method returns, so the
+   * owner must have stored the link by now.
+   */
+  start(): void {
+    if (this.dialledByUs) void this.#openControl();
   }
 
   get up(): boolean {

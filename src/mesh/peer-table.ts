@@ -132,7 +132,7 @@ export class PeerTable {
     this.#dialler.relocated(entry);
   }
 
-  /** Takes over a new connection with an admitted peer. */
+  /** Takes over a new, open connection with an admitted peer. */
   adopt(connection: Connection): void {
     const entry = this.#entryOf(connection.remotePeer.toString());
     if (entry === undefined || this.#stopped) {
@@ -150,7 +150,8 @@ export class PeerTable {
       ends: endsOf(connection),
       spare: isExtra && entry.extraDial === 'spare',
     });
-    if (connection.status === 'open') entry.links.add(link);
+    entry.links.add(link);
+    link.start();
   }
 
   /** Resolves with true if we can dial `peer`, which has a direct link. */
