@@ -97,7 +97,7 @@ async function visitWitness(t: Test, hasCertificate: boolean): Promise<void> {
   t.equal(events.length, 5, 'the third link with the witness stays');
 }
 
-/** Squid checks its timeouts once a second, by the machine's clock. */
+/** Squid closes an idle connection up to 2 s after its limit, by the machine's clock. */
 const outlastIdleLimit = () => new Promise<void>((done) => clock.after(2 * IDLE_LIMIT_MS, done));
 
 for (const inspects of [false, true]) {

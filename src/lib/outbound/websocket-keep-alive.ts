@@ -10,8 +10,16 @@ import type { Clock, Timer } from '../clock.ts';
 const USUAL_INTERVAL_MS = 26_000;
 /** A connection that ends after a shorter silence is not taken for the victim of an idle limit. */
 const IDLE_LIMIT_MS_MIN = 2000;
-/** Squid checks its limits once a second, so the silences before two cuts may differ by that. */
-const IDLE_LIMIT_SPREAD_MS = 1200;
+/**
+ * How much the silences before two cuts may differ. Squid counts whole seconds, and closes a
+ * connection between 1 s before its limit and 2 s after its limit.
+ */
+const IDLE_LIMIT_SPREAD_MS = 3000;
+/**
+ * How many pings fit into the silence before a cut. Two are too few: with a limit of 3 s, Squid can
+ * cut one connection after 5 s and the next one after 2 s.
+ */
+const PINGS_PER_SILENCE = 3;
 
 /**
  * Decides how long successive connections to one server may stay silent. A connection looks cut by
@@ -34,7 +42,7 @@ export class PingInterval {
     const formerMs = this.#suspectedMs ?? -Infinity;
     if (looksCut && Math.abs(silentMs - formerMs) <= IDLE_LIMIT_SPREAD_MS) {
       const limitMs = Math.max(silentMs, formerMs);
-      this.#intervalMs = Math.min(this.#intervalMs, limitMs / 2);
+      this.#intervalMs = Math.min(this.#intervalMs, limitMs / PINGS_PER_SILENCE);
     }
     this.#suspectedMs = looksCut ? silentMs : undefined;
   }

@@ -83,7 +83,7 @@ t.test('websocket: two cuts after silence shorten the interval, our own ends do 
   const { open, clock, pings } = await serveWebSockets(t);
   const endAfterSilence = async (by: 'us' | 'peer') => {
     const { stream, peer } = await open();
-    clock.advance(10_000);
+    clock.advance(9000);
     if (by === 'us') stream.destroy();
     else peer.terminate();
     await Promise.all([once(stream, 'close'), once(peer, 'close')]);
@@ -92,7 +92,7 @@ t.test('websocket: two cuts after silence shorten the interval, our own ends do 
   t.equal(await endAfterSilence('us'), USUAL_MS);
   t.equal(await endAfterSilence('us'), USUAL_MS);
   t.equal(await endAfterSilence('peer'), USUAL_MS);
-  t.equal(await endAfterSilence('peer'), 5000);
+  t.equal(await endAfterSilence('peer'), 3000);
 });
 
 t.test('websocket: restarts of the server are not taken for an idle limit', async (t) => {
@@ -105,6 +105,7 @@ t.test('websocket: restarts of the server are not taken for an idle limit', asyn
   t.equal(after([1000, 0], [1000, 0]), USUAL_MS, 'too short');
   t.equal(after([9000, 0], [9000, 25_000], [9000, 0]), USUAL_MS, 'not in a row');
   t.equal(after([4000, 0], [9000, 0]), USUAL_MS, 'an idle limit does not vary');
-  t.equal(after([9000, 0], [10_000, 0]), 5000, 'but its check may be late');
+  t.equal(after([9100, 0], [12_000, 0]), 4000, 'but a proxy may cut early or late');
+  t.ok(after([4950, 0], [4950, 0]) < 2000, 'two late cuts at a limit of 3 s prevent an early one');
   t.equal(after([90_000, 0], [90_000, 0]), USUAL_MS, 'the interval never grows');
 });
