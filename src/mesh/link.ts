@@ -150,10 +150,7 @@ export class Link {
     connection.addEventListener('close', () => this.#down('the connection closed'));
   }
 
-  /**
-   * Begins the handshake. A failed write can take the link down before this method returns, so the
-   * owner must have stored the link by now.
-   */
+  /** Begins the handshake. Call this after storing the link, so that the callbacks find the link. */
   start(): void {
     if (this.dialledByUs) void this.#openControl();
   }

@@ -269,8 +269,8 @@ class Libp2pMesh implements MeshNode {
     });
     this.#started = { host, table, nonMembers, circuits, witnessLinks };
     host.addEventListener('connection:open', ({ detail: connection }) => {
-      // libp2p also reports a connection that broke in the last step of its handshake. The close
-      // event of that connection may have fired already, so no owner would learn of its end.
+      // libp2p also reports a connection that broke in the last step of its handshake. Ignore that
+      // connection, or its owner below would wait for a close event that has already fired.
       if (connection.status !== 'open') return;
       if (this.#admission.isAdmitted(connection.remotePeer.toString())) table.adopt(connection);
       else nonMembers.adopt(connection);

@@ -2,7 +2,7 @@ import { connect, type Socket } from 'node:net';
 import t from 'tap';
 import { createIdentity } from '../../src/mesh/identity.ts';
 import { until } from '../support/until.ts';
-import { admitAll, portOf, startCluster, startNode } from './support.ts';
+import { admitAll, portOf, startBreakingRelay, startCluster, startNode } from './support.ts';
 
 const within = { deadlineMs: 2000 };
 
@@ -78,6 +78,20 @@ t.test('admission: connections of non-members are limited in number and time', a
   const later = strangers[2]?.approach(a.self, a.addresses(), '/skein/join/1', within);
   await t.resolves(later ?? Promise.reject(), 'room again');
 });
+
+t.test(
+  'admission: a broken handshake does not count against the limit of non-members',
+  async (t) => {
+    const a = await startNode(t, { limits: { nonMembersMax: 1 } });
+    a.serveNonMembers('/skein/join/1', () => {});
+    const relay = await startBreakingRelay(t, portOf(a), 'listener');
+    const stranger = await startNode(t);
+    const approach = () =>
+      stranger.approach(a.self, [`/ip4/127.0.0.1/tcp/${relay.port}`], '/skein/join/1', within);
+    await t.rejects(approach(), { code: 'peer-unreachable' });
+    await t.resolves(approach(), 'the only place is still free');
+  },
+);
 
 t.test('admission: garbage on the port is ignored', async (t) => {
   // The deadline of handshakes stays: libp2p runs it on the machine's clock, also for members.

@@ -5,7 +5,14 @@ import { createIdentity, parseIdentity } from '../../src/mesh/identity.ts';
 import type { MeshNode } from '../../src/mesh/mesh.ts';
 import { pacedClock } from '../support/paced-clock.ts';
 import { until } from '../support/until.ts';
-import { admitAll, portOf, startCluster, startNode, startRelay } from './support.ts';
+import {
+  admitAll,
+  portOf,
+  startBreakingRelay,
+  startCluster,
+  startNode,
+  startRelay,
+} from './support.ts';
 
 const within = { deadlineMs: 3000 };
 
@@ -40,21 +47,10 @@ t.test('liveness: a silent host is detected although TCP stays open', async (t) 
   await until(() => low.peers()[0]?.connected === true && high.peers()[0]?.connected === true);
 });
 
-for (const end of ['dialler', 'listener']) {
-  t.test(`liveness: the ${end} outlives a connection that breaks as it opens`, async (t) => {
+for (const end of ['dialler', 'listener'] as const) {
+  t.test(`liveness: the ${end} does not crash if a handshake breaks at its end`, async (t) => {
     const [low, high] = await twoNodes(t);
-    const relay = await startRelay(t, portOf(high));
-    // Noise reads this message at the end of its handshake and aborts the connection. libp2p then
-    // still reports the connection as opened.
-    const shorterThanTag = Uint8Array.of(0, 1, 0);
-    let isBroken = false;
-    relay.forward = (data, to) => {
-      const receiver = to.remotePort === portOf(high) ? 'listener' : 'dialler';
-      // Each end receives one long packet in the handshake: its last, with the peer's identity.
-      const breaks = !isBroken && receiver === end && data.length > 100;
-      isBroken ||= breaks;
-      to.write(breaks ? Buffer.concat([data, shorterThanTag]) : data);
-    };
+    const relay = await startBreakingRelay(t, portOf(high), end);
     high.admit(new Map([[low.self, []]]));
     low.admit(new Map([[high.self, [`/ip4/127.0.0.1/tcp/${relay.port}`]]]));
     await until(() => connected(low, high.self) && connected(high, low.self));

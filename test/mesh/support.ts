@@ -126,6 +126,29 @@ export async function startRelay(t: Teardown, targetPort: number): Promise<Relay
   return relay;
 }
 
+/**
+ * A relay that breaks the first connection at `end`, in the last step of the Noise handshake.
+ * libp2p still reports that connection as opened.
+ */
+export async function startBreakingRelay(
+  t: Teardown,
+  targetPort: number,
+  end: 'dialler' | 'listener',
+): Promise<Relay> {
+  const relay = await startRelay(t, targetPort);
+  // A Noise message of length 1 is invalid, because its authentication tag alone is longer.
+  const invalidMessage = Uint8Array.of(0, 1, 0);
+  let isBroken = false;
+  relay.forward = (data, to) => {
+    const receiver = to.remotePort === targetPort ? 'listener' : 'dialler';
+    // Each end receives one long packet in the handshake: its last, with the peer's identity.
+    const breaks = !isBroken && receiver === end && data.length > 100;
+    isBroken ||= breaks;
+    to.write(breaks ? Buffer.concat([data, invalidMessage]) : data);
+  };
+  return relay;
+}
+
 export type Relay = {
   silent: boolean;
   /** Passes on the bytes of either direction; a test may replace it. */

@@ -17,7 +17,7 @@ const IDLE_LIMIT_MS_MIN = 2000;
 const IDLE_LIMIT_SPREAD_MS = 3000;
 /**
  * How many pings fit into the silence before a cut. Two are too few: with a limit of 3 s, Squid can
- * cut one connection after 5 s and the next one after 2 s.
+ * cut one connection after 5 s and the next one after 2 s, before a ping at 2.5 s is sent.
  */
 const PINGS_PER_SILENCE = 3;
 

@@ -104,8 +104,8 @@ t.test('websocket: restarts of the server are not taken for an idle limit', asyn
   t.equal(after([9000, 25_000], [9000, 25_000]), USUAL_MS, 'longer silences did no harm');
   t.equal(after([1000, 0], [1000, 0]), USUAL_MS, 'too short');
   t.equal(after([9000, 0], [9000, 25_000], [9000, 0]), USUAL_MS, 'not in a row');
-  t.equal(after([4000, 0], [9000, 0]), USUAL_MS, 'an idle limit does not vary');
-  t.equal(after([9100, 0], [12_000, 0]), 4000, 'but a proxy may cut early or late');
-  t.ok(after([4950, 0], [4950, 0]) < 2000, 'two late cuts at a limit of 3 s prevent an early one');
+  t.equal(after([5900, 0], [9000, 0]), USUAL_MS, 'silences that differ by more than 3 s');
+  t.equal(after([9100, 0], [12_000, 0]), 4000, 'silences that differ by less than 3 s');
+  t.ok(after([4950, 0], [4950, 0]) < 2000, 'after two cuts at 5 s, pings precede a cut at 2 s');
   t.equal(after([90_000, 0], [90_000, 0]), USUAL_MS, 'the interval never grows');
 });
