@@ -402,8 +402,11 @@ t.test(
 t.test('volumes: buffered writes end while memory is short', { timeout: 0 }, async (t) => {
   const { a, b, volume } = await setUp(t);
   const path = await volume.create({ fsType: 'xfs', sizeBytes: 450 * MIB });
-  const reclaims = () =>
-    Number(/^pgscan_kswapd (\d+)/m.exec(readFileSync('/proc/vmstat', 'utf8'))?.[1]);
+  const counter = (name: string) =>
+    Number(new RegExp(`^${name} (\\d+)`, 'm').exec(readFileSync('/proc/vmstat', 'utf8'))?.[1]);
+  // The kernel may stop waking kswapd while the ballast is allocated. Processes that need memory
+  // then reclaim pages directly.
+  const reclaims = () => counter('pgscan_kswapd') + counter('pgscan_direct');
   t.teardown(() => sh('umount /run/ballast'));
   const daemon = a.daemons('session')[0]?.pid();
   await sh(`mount --mkdir -t tmpfs -o size=100% ballast /run/ballast
