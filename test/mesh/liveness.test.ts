@@ -48,7 +48,7 @@ t.test('liveness: a silent host is detected although TCP stays open', async (t) 
 });
 
 for (const end of ['dialler', 'listener'] as const) {
-  t.test(`liveness: the ${end} does not crash if a handshake breaks at its end`, async (t) => {
+  t.test(`liveness: the ${end} does not crash if a handshake's last step fails`, async (t) => {
     const [low, high] = await twoNodes(t);
     const relay = await startBreakingRelay(t, portOf(high), end);
     high.admit(new Map([[low.self, []]]));

@@ -95,7 +95,7 @@ t.test('websocket: two cuts after silence shorten the interval, our own ends do 
   t.equal(await endAfterSilence('peer'), 3000);
 });
 
-t.test('websocket: restarts of the server are not taken for an idle limit', async (t) => {
+t.test('websocket: only two similar cuts in a row shorten the ping interval', async (t) => {
   const after = (...ends: (readonly [silentMs: number, survivedMs: number])[]) => {
     const interval = new PingInterval();
     for (const [silentMs, survivedMs] of ends) interval.noteEnd({ silentMs, survivedMs });

@@ -404,8 +404,8 @@ t.test('volumes: buffered writes end while memory is short', { timeout: 0 }, asy
   const path = await volume.create({ fsType: 'xfs', sizeBytes: 450 * MIB });
   const counter = (name: string) =>
     Number(new RegExp(`^${name} (\\d+)`, 'm').exec(readFileSync('/proc/vmstat', 'utf8'))?.[1]);
-  // The kernel may stop waking kswapd while the ballast is allocated. Processes that need memory
-  // then reclaim pages directly.
+  // Filling the memory can make the kernel mark the memory as unreclaimable and stop waking kswapd,
+  // its background reclaimer. The writer then reclaims pages itself, which counts as `direct`.
   const reclaims = () => counter('pgscan_kswapd') + counter('pgscan_direct');
   t.teardown(() => sh('umount /run/ballast'));
   const daemon = a.daemons('session')[0]?.pid();
