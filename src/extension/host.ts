@@ -1,6 +1,7 @@
 /** What a node offers to features. A feature reaches the node's parts through these types alone. */
 
 import type { ControllerDeps } from '../../agents/cluster/common/controller.ts';
+import type { NodeLiveness } from '../../agents/cluster/node-lifecycle/protocol.ts';
 import type { ContainerLogs } from '../../agents/node/common/container-logs.ts';
 import type { Members } from '../../agents/node/common/members.ts';
 import type { NodeAgentDeps } from '../../agents/node/common/node-agent.ts';
@@ -115,6 +116,8 @@ export type LeaderHost = {
   readonly deps: ControllerDeps;
   readonly orders: Pick<OrderSender, 'send'>;
   readonly customMetrics: CustomMetrics;
+  /** The leader's view of the nodes, which is ahead of their Ready conditions. */
+  readonly liveness: Pick<NodeLiveness, 'presenceOf'>;
 };
 
 /** The pods of this node. */

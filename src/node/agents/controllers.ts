@@ -124,7 +124,8 @@ export function startControllers(
   const ownTerm = () =>
     consensus.status().role === 'leader' ? core.state.fenceTerm(CLUSTER_FENCE) : undefined;
   const orders = createOrderSender({ ...core, ownTerm });
-  const leader = { deps, orders, customMetrics: components.customMetrics };
+  const { customMetrics, liveness } = components;
+  const leader = { deps, orders, customMetrics, liveness };
   stops.add('controllers', () => host.stop());
   for (const { name, behaviour } of [
     createJournalController(deps, journal),

@@ -50,12 +50,16 @@ export function* runController(cluster: Cluster): Task {
     seen.set(what, { value, atMs: world.wallMs });
     return 0;
   };
+  // As with metered nodes. In the other runs a volume fails over at the first sign of a loss.
+  const waitsForReturn = world.random.chance(0.3);
   const factsOf = (machine: Machine): [string, NodeFacts] => {
     const { name, isCordoned, isFull, isReady } = machine;
     const isHostUp = machine.isOn && machine.reachesStore && !machine.isFrozen;
     const state = isReady ? 'ready' : isHostUp ? 'skein-down' : 'unreachable';
     const stateMs = unchangedMs(name, isReady);
-    return [name, { name, state, stateMs, isCordoned, freeBytes: isFull ? 0 : 2 ** 30 }];
+    const isClearlyGone = state === 'unreachable' && !waitsForReturn;
+    const freeBytes = isFull ? 0 : 2 ** 30;
+    return [name, { name, state, stateMs, isClearlyGone, isCordoned, freeBytes }];
   };
   let pod: Pod | undefined;
   let neededMs = 0;

@@ -1,5 +1,6 @@
 /** Decides which copies of a seeded volume are added, removed and tried again. Pure. */
 
+import { RETURN_WAIT_MS } from '../../../../../agents/common/volume-fail-over.ts';
 import { backoffMs } from '../../../../lib/backoff.ts';
 import {
   COPIES_MAX,
@@ -19,7 +20,6 @@ import {
   nodeOfPods,
   normal,
   type Situation,
-  UNREACHABLE_MS,
   usableNodes,
   whyNotOpened,
   write,
@@ -108,7 +108,7 @@ export function whyLost(situation: Situation, copy: Copy): string | undefined {
   const node = situation.nodes.get(copy.node);
   if (node === undefined) return `node ${copy.node} was removed`;
   if (copy.failedAt) return `the copy on ${copy.node} has failed: ${failureOf(copy)}`;
-  const patienceMs = status.isProvisioned ? spec.replaceAfterSeconds * 1000 : UNREACHABLE_MS;
+  const patienceMs = status.isProvisioned ? spec.replaceAfterSeconds * 1000 : RETURN_WAIT_MS;
   if (node.state !== 'ready') {
     return isDue(node.stateMs, patienceMs) ? `node ${copy.node} is not ready` : undefined;
   }

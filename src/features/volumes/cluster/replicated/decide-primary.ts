@@ -1,5 +1,6 @@
 /** Decides which node has a volume open, and which pods have lost it. Pure. */
 
+import { RETURN_WAIT_MS } from '../../../../../agents/common/volume-fail-over.ts';
 import {
   copiesInSync,
   copyOn,
@@ -13,10 +14,10 @@ import {
   isFencedFrom,
   isReady,
   isSilent,
+  type NodeFacts,
   nodeOfPods,
   type PodFacts,
   type Situation,
-  UNREACHABLE_MS,
   usableNodes,
   type VolumeFacts,
   warning,
@@ -29,6 +30,8 @@ import {
  * restart or an upgrade of that process takes.
  */
 const SKEIN_DOWN_MS = 15_000;
+/** A fail-over that waits for a suspect node to answer is decided again this often. */
+const SUSPECT_POLL_MS = 250;
 /** A volume stays open this long for the next pod. */
 const LINGER_MS = 10_000;
 /**
@@ -144,7 +147,7 @@ function isGivenUp(situation: Situation, name: string, pods: readonly PodFacts[]
   const node = situation.nodes.get(name);
   if (node === undefined) return true;
   const isHostUp = node.state === 'skein-down';
-  if (!isDue(node.stateMs, isHostUp ? SKEIN_DOWN_MS : UNREACHABLE_MS)) return false;
+  if (!(isHostUp ? isDue(node.stateMs, SKEIN_DOWN_MS) : isWaitOver(situation, node))) return false;
   const whyStays = (pod: PodFacts) => {
     if (pod.heldBy !== undefined || pod.isTerminating) return pod.heldBy;
     if (isHostUp) return 'only the Skein process is down, and the pod has not been evicted';
@@ -159,6 +162,23 @@ function isGivenUp(situation: Situation, name: string, pods: readonly PodFacts[]
     if (why) warn('FailOverHeld', `Pod ${pod.name} stays on node ${name}: ${why}`);
     return why === undefined;
   });
+}
+
+/**
+ * True if the volume no longer waits for the unreachable node `lost`. If the nodes of the other
+ * copies are or were away too, the fault may be one that they share, such as a switch or the site's
+ * power. `lost` may then be about to follow them back, so the wait counts from their return.
+ */
+function isWaitOver(situation: Situation, lost: NodeFacts): boolean {
+  const others = usableNodes(situation).flatMap((name) => situation.nodes.get(name) ?? []);
+  const othersReadyMs = Math.max(...others.map(({ stateMs }) => stateMs));
+  if (lost.isClearlyGone && othersReadyMs > lost.stateMs) {
+    if (!others.some(({ isSuspect }) => isSuspect)) return true;
+    // No watch reports the end of a suspicion.
+    situation.isDue(0, SUSPECT_POLL_MS);
+  }
+  const waitedMs = others.length > 0 ? Math.min(lost.stateMs, othersReadyMs) : lost.stateMs;
+  return situation.isDue(waitedMs, RETURN_WAIT_MS);
 }
 
 /**

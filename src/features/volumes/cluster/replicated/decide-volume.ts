@@ -29,10 +29,10 @@ export type Decision = {
 };
 
 /**
- * A new leader changes nothing for this long. After an election, the node lifecycle controller
+ * A new leader changes nothing for up to this long. After an election, the node lifecycle controller
  * needs 2.5 s and one write to correct stale Ready conditions.
  */
-export const ELECTION_GRACE_MS = 4000;
+const ELECTION_GRACE_MS = 4000;
 
 /** Returns at most one action. The caller must decide again after performing it. */
 export function decideVolume(facts: VolumeFacts): Decision {
@@ -50,7 +50,7 @@ export function decideVolume(facts: VolumeFacts): Decision {
 }
 
 function decideAction(situation: Situation): Action | undefined {
-  const { status, cluster, leadingMs, isDue, warn } = situation;
+  const { status, cluster, warn } = situation;
   if (isInDoubt(status, cluster)) {
     const remedy =
       status.copies.length > 0
@@ -62,12 +62,20 @@ function decideAction(situation: Situation): Action | undefined {
         : 'The cluster was restored or recovered, and does not know the newest copy';
     return warn('VolumeInDoubt', `${cause}. ${remedy}`);
   }
-  if (!isDue(leadingMs, ELECTION_GRACE_MS)) return undefined;
+  if (!areNodesCurrent(situation)) return undefined;
   return (
     decideSelectedNode(situation) ??
     decideStartOver(situation) ??
     (status.seededAt === undefined ? decideFirstCopy(situation) : decideSeeded(situation))
   );
+}
+
+/** True once this leader has judged the nodes. A loss that it has declared itself shows that early. */
+function areNodesCurrent({ status, nodes, leadingMs, isDue }: Situation): boolean {
+  const hasJudged = status.copies
+    .map(({ node }) => nodes.get(node))
+    .some((node) => node?.isClearlyGone && node.stateMs < leadingMs);
+  return hasJudged || isDue(leadingMs, ELECTION_GRACE_MS);
 }
 
 function decideSeeded(situation: Situation): Action | undefined {

@@ -20,6 +20,10 @@ export type NodeFacts = {
   readonly state: 'ready' | 'not-ready' | 'skein-down' | 'unreachable';
   /** The time since its Ready condition changed. */
   readonly stateMs: number;
+  /** The node is unreachable, was seen alive before, and nothing suggests that it returns soon. */
+  readonly isClearlyGone?: boolean;
+  /** The leader has no current report of the node, whatever its Ready condition says. */
+  readonly isSuspect?: boolean;
   /** Its free space, less what other volumes are about to allocate. */
   readonly freeBytes: number;
   readonly zone?: string | undefined;
@@ -122,8 +126,6 @@ export type Situation = VolumeFacts & {
   warn(reason: string, message: string): undefined;
 };
 
-/** A node that has been unreachable for this long counts as dead. */
-export const UNREACHABLE_MS = 10_000;
 /** A primary that reports a warning has this long to open the volume. */
 const OPEN_MS_MAX = 15_000;
 

@@ -21,6 +21,8 @@ export type Context = ControllerContext & {
   readonly clusterId: string;
   readonly defaultTolerationSeconds: number;
   readonly hasIntegrityLevel?: () => boolean;
+  readonly hasHadLink?: (node: string) => boolean;
+  readonly isSuspect?: (node: string) => boolean;
   /** The monotonic time at which this leader's controller started. */
   readonly startedMs: number;
 };

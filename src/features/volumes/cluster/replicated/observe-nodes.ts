@@ -6,6 +6,7 @@ import type { Node } from '../../../../../agents/common/kinds.ts';
 import { isCordonedForReboot } from '../../../../../agents/common/node-maintenance.ts';
 import { ROLE_LABEL } from '../../../../../agents/common/node-role.ts';
 import { deadlineStartMs } from '../../../../../agents/common/times.ts';
+import { failOverWaitMs } from '../../../../../agents/common/volume-fail-over.ts';
 import { volumeSpaceOf } from '../../../../../agents/common/volume-space.ts';
 import type { Client } from '../../../../client/types.ts';
 import { findCondition } from '../../../../resources/common/conditions.ts';
@@ -18,6 +19,8 @@ import type { NodeFacts, VolumeFacts } from './facts.ts';
 import { type Context, changingVolumesOn, classOf } from './objects.ts';
 
 const ZONE_LABEL = 'topology.kubernetes.io/zone';
+/** A new leader has declared every node that it has not heard lost within this time. */
+const FIRST_VERDICTS_MS = 15_000;
 
 /** The nodes as `volume` sees them, each read at first use. `more` adds to a node's facts. */
 export function observeNodes(
@@ -40,6 +43,8 @@ export function observeNodes(
       name,
       state: stateOf(node),
       stateMs: stateMsOf(node, clock.nowMs()),
+      isClearlyGone: isClearlyGone(context, node),
+      isSuspect: context.isSuspect?.(name) === true,
       freeBytes: Math.max(0, (volumeSpaceOf(node)?.freeBytes ?? 0) - promisedBytes),
       zone: labels[ZONE_LABEL],
       lacks: lackOf(node),
@@ -95,6 +100,16 @@ function stateOf(node: Node): NodeFacts['state'] {
   if (isNodeReady(node)) return 'ready';
   if (findCondition(node, 'Ready')?.status !== 'Unknown') return 'not-ready';
   return isHostUp(node) ? 'skein-down' : 'unreachable';
+}
+
+/**
+ * A node that this process has never seen alive may just be slower to boot than the rest of its
+ * site. The age of the leadership cannot tell that alone, since the leader's death also starts one.
+ */
+function isClearlyGone({ clock, startedMs, hasHadLink }: Context, node: Node): boolean {
+  if (stateOf(node) !== 'unreachable' || failOverWaitMs(node) > 0) return false;
+  const ledBeforeMs = clock.monotonicMs() - startedMs - stateMsOf(node, clock.nowMs());
+  return ledBeforeMs > FIRST_VERDICTS_MS || hasHadLink?.(node.metadata.name) === true;
 }
 
 function lackOf(node: Node): string | undefined {

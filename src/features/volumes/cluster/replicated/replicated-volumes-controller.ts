@@ -22,6 +22,10 @@ export type ReplicatedVolumesOptions = {
   readonly defaultTolerationSeconds?: number;
   /** True from INTEGRITY_LEVEL on. Default: volumes get no generations and no scrubs. */
   readonly hasIntegrityLevel?: () => boolean;
+  /** True if this process has had a link to the node since its start. Default: to none. */
+  readonly hasHadLink?: (node: string) => boolean;
+  /** True while the leader has no current report of the node. Default: never. */
+  readonly isSuspect?: (node: string) => boolean;
 };
 
 const NAMES = {

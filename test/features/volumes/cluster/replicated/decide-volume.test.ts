@@ -32,6 +32,7 @@ const HOUR_MS = 3_600_000;
 const NOW_MS = Date.UTC(2030, 0);
 const ago = (seconds: number) => new Date(NOW_MS - seconds * 1000).toISOString();
 const dead = (seconds: number) => ({ state: 'unreachable', stateMs: seconds * 1000 }) as const;
+const gone = (seconds: number) => ({ ...dead(seconds), isClearlyGone: true });
 const open = (node: string, isClosing = false) => ({
   primary: { node, key: 'k', isMounted: true, isClosing },
 });
@@ -158,6 +159,17 @@ const CASES: Record<string, readonly [Case, string]> = {
   ],
   'a short silence': [{ nodes: { a: dead(7) } }, 'wait 3'],
   'a dead primary': [{ nodes: { a: dead(10) } }, 'promote b'],
+  'a primary that is clearly gone': [{ nodes: { a: gone(0) } }, 'promote b'],
+  'the other node has gone quiet too': [
+    { nodes: { a: gone(0), b: { isSuspect: true } } },
+    'wait 1',
+  ],
+  'the other node returns first from a shared fault': [
+    { nodes: { a: gone(60), b: { stateMs: 1000 } } },
+    'wait 9',
+  ],
+  'the leader has died with the primary': [{ nodes: { a: gone(0) }, leadingMs: 2600 }, 'promote b'],
+  'an earlier leader declared the loss': [{ nodes: { a: gone(2) }, leadingMs: 1000 }, 'wait 3'],
   'a removed primary': [{ nodes: { a: undefined } }, 'promote b'],
   'just after an election': [{ nodes: { a: dead(900) }, leadingMs: 1000 }, 'wait 3'],
   'in doubt': [{ nodes: { a: dead(900) }, cluster: 'restored' }, 'VolumeInDoubt'],

@@ -29,9 +29,7 @@ t.test(
     const site = await running(t);
     site.withholds = ({ kind }) => kind === 'open';
     await site.kill('a');
-    await site.pass(8000);
-    t.equal(site.copies('data'), 'a:Unreachable,b:InSync');
-    await site.pass(5000);
+    await site.pass(1000);
     t.same(primaryOf(site), { node: 'b' });
     t.ok(site.get('Pod', 'db'));
     await site.elect();
@@ -57,6 +55,41 @@ t.test(
     }
   },
 );
+
+t.test("fail-over: the death of the leader's machine adds no wait", async (t) => {
+  const site = await running(t);
+  await site.elect();
+  await site.pass(2500);
+  await site.kill('a');
+  await site.until(() => !site.get('Pod', 'db'), 1000);
+  t.equal(primaryOf(site)?.node, 'b');
+});
+
+t.test('fail-over: only a node that the leader has never seen gets time to boot', async (t) => {
+  for (const [ledMs, primary] of [
+    [2500, 'a'],
+    [20_000, 'b'],
+  ] as const) {
+    const site = await Site.start(t, undefined, { hasHadLink: () => false });
+    await site.addBoundClaim('data');
+    await site.addPod('db', ['data'], { nodeName: 'a' });
+    await site.elect();
+    await site.pass(ledMs);
+    await site.kill('a');
+    await site.pass(8000);
+    t.equal(primaryOf(site)?.node, primary, `lost ${ledMs} ms after the election`);
+    await site.until(() => primaryOf(site)?.node === 'b', 3000);
+  }
+});
+
+t.test('fail-over: a metered node gets time to return', async (t) => {
+  const site = await running(t);
+  await site.setSpace('a', { freeBytes: 0, metered: true });
+  await site.kill('a');
+  await site.pass(8000);
+  t.equal(primaryOf(site)?.node, 'a');
+  await site.until(() => primaryOf(site)?.node === 'b', 3000);
+});
 
 t.test('fail-over: a pod with two volumes is deleted when both are fenced', async (t) => {
   const site = await running(t, {}, ['log']);

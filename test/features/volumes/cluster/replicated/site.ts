@@ -33,8 +33,13 @@ const CLUSTER = 'here';
 const CONTROLLERS = ['replicated-volumes', 'persistent-volumes', 'scheduler', 'storage-protection'];
 const STEP_MS = 250;
 
-/** Fields of the class, and whether volumes get generations. Default: they do not. */
-type SiteOptions = Partial<StorageClass> & { readonly hasIntegrityLevel?: () => boolean };
+/** Fields of the class, and options of the controller. */
+type SiteOptions = Partial<StorageClass> & {
+  /** Default: volumes get no generations. */
+  readonly hasIntegrityLevel?: () => boolean;
+  /** Default: the leader has had a link to every node. */
+  readonly hasHadLink?: () => boolean;
+};
 
 export class Site {
   readonly cluster: TestCluster;
@@ -52,9 +57,13 @@ export class Site {
   static async start(
     t: Test,
     free: Record<string, number> = { a: 30, b: 20, c: 10 },
-    { hasIntegrityLevel, ...storageClass }: SiteOptions = {},
+    { hasIntegrityLevel, hasHadLink = () => true, ...storageClass }: SiteOptions = {},
   ): Promise<Site> {
-    const options = { clusterId: CLUSTER, ...(hasIntegrityLevel && { hasIntegrityLevel }) };
+    const options = {
+      clusterId: CLUSTER,
+      hasHadLink,
+      ...(hasIntegrityLevel && { hasIntegrityLevel }),
+    };
     const cluster = await TestCluster.start({
       features: (deps) => [createReplicatedVolumesController(deps, options)],
     });
@@ -209,8 +218,9 @@ export class Site {
 
   async #setReady(name: string, status: string, message: string): Promise<void> {
     const lastTransitionTime = isoSeconds(this.cluster.clock.nowMs());
+    const reason = status === 'True' ? 'KubeletReady' : 'NodeStatusUnknown';
     await this.patch('Node', name, {
-      status: { conditions: [{ type: 'Ready', status, message, lastTransitionTime }] },
+      status: { conditions: [{ type: 'Ready', status, reason, message, lastTransitionTime }] },
     });
     const taints = status === 'True' ? null : [{ key: TAINT_UNREACHABLE, effect: 'NoSchedule' }];
     await this.patch('Node', name, { spec: { taints } });
