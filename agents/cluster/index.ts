@@ -85,6 +85,7 @@ import {
   createReplicaSetController,
   createReplicationControllerController,
 } from './replicaset/replicaset-controller.ts';
+import type { StandInOptions } from './replicaset/stand-ins.ts';
 import { createResourceClaimsController } from './resource-claims/resource-claims-controller.ts';
 import type { FeatureRoles } from './roles/default-policy.ts';
 import { createRolesController } from './roles/roles-controller.ts';
@@ -151,6 +152,7 @@ export type ControllersOptions = {
   readonly serviceCidrs?: ServiceCidrsOptions;
   /** Absent: the kinds of features are not installed. */
   readonly skeinDefinitions?: SkeinDefinitionsOptions;
+  readonly standIns?: StandInOptions;
   readonly statefulSets?: StatefulSetOptions;
 };
 
@@ -187,7 +189,7 @@ export function createControllers(
     createGatewayDefinitionsController(deps, options.gatewayDefinitions),
     createExternalDnsController(deps),
     createSchedulerController(deps, options.scheduler),
-    createReplicaSetController(deps),
+    createReplicaSetController(deps, options.standIns),
     createReplicationControllerController(deps),
     createDeploymentController(deps),
     createDaemonSetController(deps),

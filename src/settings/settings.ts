@@ -216,6 +216,12 @@ export const SETTINGS = {
     ...byDefault(300),
     read: whole(0, 86_400),
   },
+  standIns: {
+    describe:
+      'on: a Deployment starts further pods at once for those on a lost node, and its replicas spread out again when the node is back; off: its pods wait for their toleration, and stay where they are. Set the same value on every node',
+    ...byDefault('on'),
+    read: oneOf('on', 'off'),
+  },
   terminatedPodGcThreshold: {
     describe:
       'number of finished pods that the cluster keeps; beyond it, evicted pods are deleted first, then the oldest. 0 keeps all. Set the same value on every node',

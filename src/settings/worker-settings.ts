@@ -47,6 +47,7 @@ const AFTER_PROMOTION: readonly SettingKey[] = [
   'chartsDir',
   'helmController',
   'defaultTolerationSeconds',
+  'standIns',
   'terminatedPodGcThreshold',
   'nodeLeaseDurationSeconds',
 ];

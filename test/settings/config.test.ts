@@ -161,6 +161,7 @@ const BAD: Readonly<Record<string, readonly [readonly unknown[], RegExp]>> = {
   podNetworkKeyHours: [[0, '1d'], /whole number/],
   podNetwork: [['flannel', 'VXLAN', 1], /vxlan, auto|non-empty text/],
   defaultTolerationSeconds: [['-1', '86401', 'soon'], /0 to 86400/],
+  standIns: [['false', 'none'], /on, off/],
   terminatedPodGcThreshold: [['-1', '1.5', 'all'], /whole number/],
   enableAdmissionPlugins: [['Quota', 'LimitRanger,'], /LimitRanger, .*ResourceQuota|non-empty/],
   disableAdmissionPlugins: [['resourcequota'], /LimitRanger, .*ResourceQuota/],

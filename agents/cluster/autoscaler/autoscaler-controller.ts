@@ -14,6 +14,7 @@ import { identityOf } from '../../common/identity.ts';
 import type { HorizontalPodAutoscaler, Pod, Scale } from '../../common/kinds.ts';
 import { sameStatus, writeStatus } from '../../common/writes.ts';
 import { type ControllerContext, type ControllerDeps, controller } from '../common/controller.ts';
+import { servingPods } from '../common/places.ts';
 import { addLabelIndex, candidatePods } from '../common/pod-index.ts';
 import {
   customKindOf,
@@ -163,7 +164,8 @@ class Autoscaler {
       autoscaler,
       wanted: scale.spec.replicas ?? 0,
       present: scale.status?.replicas ?? 0,
-      pods,
+      // A pod on a lost node has no metrics. Beside its stand-in it would dampen every change.
+      pods: servingPods(pods),
       rivals,
       ...metrics,
       history: this.#histories.get(key) ?? NO_HISTORY,

@@ -14,6 +14,7 @@ import { controllerOf } from '../../common/owners.ts';
 import { writeStatus } from '../../common/writes.ts';
 import { type ControllerContext, type ControllerDeps, controller } from '../common/controller.ts';
 import { addOwnerIndex, ownedBy } from '../common/owner-index.ts';
+import { servingPods } from '../common/places.ts';
 import { addLabelIndex, candidatePods } from '../common/pod-index.ts';
 import { addSelectorIndex, selecting } from '../common/selector-index.ts';
 import { decideBudget, needsSizes } from './decide-disruption.ts';
@@ -93,7 +94,7 @@ async function syncBudget(
   const pods = await runInSharedBudget(context, collect(candidates, isSelected));
   const custom = await customSizes(context, needsSizes(budget) ? pods : []);
   const steps = decideBudget(budget, {
-    pods,
+    pods: servingPods(pods),
     scaledAbove: (owner) => custom.get(owner.uid) ?? workloadSize(client, namespace, owner),
     nowMs: clock.nowMs(),
   });

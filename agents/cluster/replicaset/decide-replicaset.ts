@@ -18,7 +18,7 @@ export type ReplicaDecision =
 
 export type ReplicaInputs = {
   readonly replicas: number;
-  /** The owner's active pods. */
+  /** One active pod for each place (`../common/places.ts`). */
   readonly active: readonly Pod[];
   /** Number of rejected pods that are not replaced yet because their backoff has not ended. */
   readonly backingOff: number;

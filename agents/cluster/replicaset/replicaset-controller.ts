@@ -3,30 +3,44 @@
  * ReplicationControllers as ReplicaSets with a plain selector.
  */
 
+import type { ReconcilerWatch } from '../../../src/client/reconciler.ts';
 import type { ObjectKey, ReconcileResult } from '../../../src/client/types.ts';
 import { runInSharedBudget, type Steps } from '../../../src/lib/event-loop/time-budget.ts';
 import type { Pod, ReplicaSet } from '../../common/kinds.ts';
 import { controllerReference, type PodOwner } from '../../common/owners.ts';
+import { originalNameOf, STANDS_IN_FOR } from '../../common/stand-ins.ts';
 import { canonicalJson, sameStatus } from '../../common/writes.ts';
+import { BURST_MAX } from '../common/batches.ts';
 import { claimPods } from '../common/claim-pods.ts';
 import type { ControllerContext, ControllerDeps } from '../common/controller.ts';
 import { ownedBy, ownedPods } from '../common/owner-index.ts';
+import { type Place, placesOf, servingPod, servingPods } from '../common/places.ts';
 import type { PodFailure, PodKeeper } from '../common/pod-keeper.ts';
 import { type PodOwnersWork, podOwnersController } from '../common/pod-owners.ts';
 import { isPodActive, isPodFinished, podFromTemplate } from '../common/pods.ts';
 import { RejectionStreaks, rejectionBackoffMs } from '../common/rejections.ts';
 import { nameHash } from '../common/revisions.ts';
-import {
-  decideReplicas,
-  decideStatus,
-  oldFinishedPods,
-  type ReplicaInputs,
-} from './decide-replicaset.ts';
+import { decideReplicas, decideStatus, oldFinishedPods } from './decide-replicaset.ts';
 import { REPLICA_SETS, REPLICATION_CONTROLLERS, type ReplicaKind } from './replica-kinds.ts';
+import { NO_PLAN, type StandInOptions, StandIns } from './stand-ins.ts';
+
+type Managed = {
+  readonly failure?: PodFailure | undefined;
+  /** Why the API has refused a stand-in, as a full quota does. */
+  readonly refusal?: PodFailure | undefined;
+  /** The time until the first backoff or wait ends. */
+  readonly retryInMs?: number;
+};
+
+/**
+ * A refused stand-in is tried again at this fixed interval. The growing backoff of a failure would
+ * also delay the replacement that is due when the original's toleration ends.
+ */
+const STAND_IN_RETRY_MS = 10_000;
 
 /** Creates the ReplicaSet controller. */
-export function createReplicaSetController(deps: ControllerDeps) {
-  return createController(deps, REPLICA_SETS);
+export function createReplicaSetController(deps: ControllerDeps, standIns: StandInOptions = {}) {
+  return createController(deps, REPLICA_SETS, standIns);
 }
 
 /** The same controller for ReplicationControllers. */
@@ -34,25 +48,33 @@ export function createReplicationControllerController(deps: ControllerDeps) {
   return createController(deps, REPLICATION_CONTROLLERS);
 }
 
-function createController(deps: ControllerDeps, kind: ReplicaKind) {
+function createController(deps: ControllerDeps, kind: ReplicaKind, standIns?: StandInOptions) {
   const { name, component } = kind;
   return podOwnersController(
     deps,
     { name, component, owners: kind, concurrency: 8 },
-    (context, keeper) => new ReplicaController(context, keeper, kind),
+    (context, keeper) => new ReplicaController(context, keeper, { kind, standIns }),
   );
 }
 
 class ReplicaController implements PodOwnersWork<ReplicaSet> {
+  readonly watches: readonly ReconcilerWatch[];
   readonly #context: ControllerContext;
   readonly #keeper: PodKeeper;
   readonly #kind: ReplicaKind;
+  readonly #standIns: StandIns | undefined;
   readonly #streaks = new RejectionStreaks();
 
-  constructor(context: ControllerContext, keeper: PodKeeper, kind: ReplicaKind) {
+  constructor(
+    context: ControllerContext,
+    keeper: PodKeeper,
+    { kind, standIns }: { kind: ReplicaKind; standIns: StandInOptions | undefined },
+  ) {
     this.#context = context;
     this.#keeper = keeper;
     this.#kind = kind;
+    this.#standIns = standIns && new StandIns(context, standIns);
+    this.watches = this.#standIns?.watches ?? [];
   }
 
   async reconcile(replicaSet: ReplicaSet): Promise<ReconcileResult> {
@@ -60,13 +82,15 @@ class ReplicaController implements PodOwnersWork<ReplicaSet> {
     const owner = this.#ownerOf(replicaSet);
     const owned = await claimPods(this.#context, owner, replicaSet.spec);
     const dying = replicaSet.metadata.deletionTimestamp !== undefined;
-    const { failure, retryInMs } = dying ? {} : await this.#manage(replicaSet, owned);
+    const { failure, refusal, retryInMs }: Managed = dying
+      ? {}
+      : await this.#manage(replicaSet, owned);
     // Computed again: the cache now reflects the pods just created and deleted.
     const present = await ownedPods(this.#context, replicaSet);
     const { status, availableInMs } = decideStatus(replicaSet, {
-      active: present.filter(isPodActive),
+      active: servingPods(present.filter(isPodActive)),
       terminating: present.filter(isLeaving).length,
-      failure,
+      failure: failure ?? refusal,
       nowMs: clock.nowMs(),
     });
     if (!sameStatus(replicaSet.status, status)) {
@@ -86,39 +110,60 @@ class ReplicaController implements PodOwnersWork<ReplicaSet> {
     return { apiVersion, kind, metadata };
   }
 
-  /** Creates and deletes pods. `retryInMs` is the time until the first backoff ends. */
-  async #manage(
-    replicaSet: ReplicaSet,
-    owned: readonly Pod[],
-  ): Promise<{ failure?: PodFailure | undefined; retryInMs?: number }> {
+  /** Creates and deletes pods. */
+  async #manage(replicaSet: ReplicaSet, owned: readonly Pod[]): Promise<Managed> {
     const nowMs = this.#context.clock.nowMs();
     const revision = nameHash(canonicalJson(replicaSet.spec.template), undefined);
     this.#streaks.observe(replicaSet.metadata, owned, nowMs);
     const waitMs = (pod: Pod) => rejectionBackoffMs(pod, revision, nowMs);
     const active = owned.filter(isPodActive);
-    const waiting = owned.filter((pod) => waitMs(pod) > 0);
+    const places = placesOf(active);
+    const rejected = owned.filter((pod) => waitMs(pod) > 0);
+    // A rejected stand-in delays the next stand-in of its original, and leaves no place empty.
+    const names = new Set(rejected.length > 0 ? active.map(({ metadata }) => metadata.name) : []);
+    const { standIns = [], waiting = [] } = Object.groupBy(rejected, (pod) =>
+      names.has(originalNameOf(pod) ?? '') ? 'standIns' : 'waiting',
+    );
     // Delete the rejected pods that exceed the number of missing replicas. After a scale-down they
     // would otherwise delay the replacement of the next pod that ends.
-    const placeless = waiting.splice(Math.max(0, (replicaSet.spec.replicas ?? 1) - active.length));
-    const waits = waiting.map(waitMs);
-    const failure = await this.#scale(replicaSet, revision, { active, backingOff: waits.length });
+    const placeless = waiting.splice(Math.max(0, (replicaSet.spec.replicas ?? 1) - places.length));
+    const { failure, removed } = await this.#scale(replicaSet, revision, places, waiting.length);
+    const staying = places.filter(([first]) => !removed.has(first));
+    const plan = this.#standIns
+      ? await runInSharedBudget(this.#context, this.#standIns.plan(replicaSet, staying))
+      : NO_PLAN;
+    const delayed = new Set(standIns.map(originalNameOf));
+    const originals = plan.originals.filter(({ metadata }) => !delayed.has(metadata.name));
+    const refusal = await this.#create(
+      replicaSet,
+      revision,
+      originals.slice(0, BURST_MAX).map(({ metadata }) => ({ [STANDS_IN_FOR]: metadata.name })),
+    );
     const others = owned.filter((pod) => waitMs(pod) === 0);
     const old = await runInSharedBudget(this.#context, oldFinishedPods(others));
+    const ending = [...plan.ending.slice(0, BURST_MAX), ...placeless, ...old];
+    const notDeleted = await this.#keeper.delete(this.#ownerOf(replicaSet), ending);
+    const waits = [...waiting, ...standIns].map(waitMs);
     return {
-      failure:
-        failure ?? (await this.#keeper.delete(this.#ownerOf(replicaSet), [...placeless, ...old])),
-      retryInMs: waits.reduce((a, b) => Math.min(a, b), Infinity),
+      failure: failure ?? notDeleted,
+      refusal,
+      retryInMs: waits.reduce(
+        (a, b) => Math.min(a, b),
+        Math.min(plan.againMs, refusal ? STAND_IN_RETRY_MS : Infinity),
+      ),
     };
   }
 
+  /** Brings the number of places to spec.replicas. `removed` has the pods that it deletes. */
   async #scale(
     replicaSet: ReplicaSet,
     revision: string,
-    pods: Pick<ReplicaInputs, 'active' | 'backingOff'>,
-  ): Promise<PodFailure | undefined> {
-    const owner = this.#ownerOf(replicaSet);
+    places: readonly Place[],
+    backingOff: number,
+  ): Promise<{ failure?: PodFailure | undefined; removed: ReadonlySet<Pod> }> {
     const steps = decideReplicas({
-      ...pods,
+      active: places.map(servingPod),
+      backingOff,
       replicas: replicaSet.spec.replicas ?? 1,
       perNode: () => this.#activePerNode(replicaSet),
       nowMs: this.#context.clock.nowMs(),
@@ -126,18 +171,34 @@ class ReplicaController implements PodOwnersWork<ReplicaSet> {
     const decision = await runInSharedBudget(this.#context, steps);
     switch (decision.kind) {
       case 'enough':
-        return undefined;
+        return { removed: new Set() };
       case 'create': {
-        const reference = controllerReference(owner, owner.apiVersion, owner.kind);
-        const { template } = replicaSet.spec;
-        const made = Array.from({ length: decision.count }, () =>
-          podFromTemplate(replicaSet, template, reference),
-        ).map((pod) => this.#streaks.annotate(owner.metadata, pod, revision));
-        return this.#keeper.create(owner, made);
+        const plain = Array.from({ length: decision.count }, () => undefined);
+        return { failure: await this.#create(replicaSet, revision, plain), removed: new Set() };
       }
-      case 'delete':
-        return this.#keeper.delete(owner, decision.pods);
+      case 'delete': {
+        const chosen = new Set(decision.pods);
+        const pods = places.filter((place) => chosen.has(servingPod(place))).flat();
+        const failure = await this.#keeper.delete(this.#ownerOf(replicaSet), pods);
+        return { failure, removed: new Set(pods) };
+      }
     }
+  }
+
+  /** Creates one pod for each entry, which holds the pod's annotations beyond the template's. */
+  #create(
+    replicaSet: ReplicaSet,
+    revision: string,
+    annotations: readonly (Readonly<Record<string, string>> | undefined)[],
+  ): Promise<PodFailure | undefined> {
+    const owner = this.#ownerOf(replicaSet);
+    const reference = controllerReference(owner, owner.apiVersion, owner.kind);
+    const made = annotations.map((own) => {
+      const pod = podFromTemplate(replicaSet, replicaSet.spec.template, reference);
+      if (own) pod.metadata.annotations = { ...pod.metadata.annotations, ...own };
+      return this.#streaks.annotate(owner.metadata, pod, revision);
+    });
+    return this.#keeper.create(owner, made);
   }
 
   /**

@@ -362,7 +362,11 @@ export const OWN_ROLES: Readonly<Record<string, string>> = {
     patch core persistentvolumeclaims
     list,watch,patch core persistentvolumes
     list,watch,patch storage.k8s.io volumeattributesclasses`,
-  'replicaset-controller': ASKS_FOR_PODS,
+  // Nodes, Deployments and volumes decide which pods get a stand-in.
+  'replicaset-controller': `
+    ${ASKS_FOR_PODS}
+    list,watch apps deployments
+    list,watch core nodes,persistentvolumeclaims,persistentvolumes`,
   'replication-controller': ASKS_FOR_PODS,
   'resource-claim-controller': `
     list,watch resource.k8s.io resourceclaimtemplates`,

@@ -116,6 +116,10 @@ export function startControllers(
     },
     podGc: { terminatedPodThreshold: config.terminatedPodGcThreshold },
     persistentVolumes: { cloudVolumes: config.cloudVolumes },
+    standIns: {
+      isOn: config.standIns === 'on',
+      defaultTolerationSeconds: config.defaultTolerationSeconds,
+    },
     statefulSets: {
       mayOldReleaseLead: () =>
         mayOldReleaseLead(client.informer('Node'), features.holdsLevel(core.state)),

@@ -19,6 +19,7 @@ import {
   validateUnchanged,
 } from '../common/values-validation.ts';
 import { defaultTemplateOf } from '../core/pod/defaults.ts';
+import { validateStandInSwitch } from '../core/pod/stand-in-switch.ts';
 import { nameWarnings, podWarnings } from '../core/pod/warnings.ts';
 import type { Deployment, DeploymentSpec, DeploymentStrategy } from '../generated/kinds.ts';
 import type { FieldError } from '../types.ts';
@@ -131,6 +132,7 @@ function validateDeployment(deployment: Deployment): FieldError[] {
     ...validateNonNegative(spec.replicas, 'spec.replicas'),
     ...selectedTemplateErrors(spec.selector, spec.template),
     ...strategyErrors(spec.strategy ?? {}, 'spec.strategy'),
+    ...validateStandInSwitch(deployment, 'metadata.annotations'),
     ...validateNonNegative(spec.minReadySeconds, 'spec.minReadySeconds'),
     ...validateNonNegative(spec.revisionHistoryLimit, 'spec.revisionHistoryLimit'),
   ];

@@ -1,7 +1,7 @@
 /** Filters on a pod's claims: nodes that cannot use its volumes, and ReadWriteOncePod. */
 
+import { isForOneNode } from '../../../common/single-writer.ts';
 import { TAINT_UNREACHABLE } from '../../../common/taints.ts';
-import { isForOneNode } from '../../common/single-writer.ts';
 import type { NodeInfo } from '../node-info.ts';
 import {
   type FilterPlugin,

@@ -1,5 +1,4 @@
 import t from 'tap';
-import { mustEndFirst } from '../../../../agents/cluster/common/single-writer.ts';
 import {
   decideConditions,
   decideEviction,
@@ -7,6 +6,7 @@ import {
 } from '../../../../agents/cluster/node-lifecycle/decide-node-lifecycle.ts';
 import { HeartbeatTracker } from '../../../../agents/cluster/node-lifecycle/tracker.ts';
 import type { Node, Pod, Taint } from '../../../../agents/common/kinds.ts';
+import { mustEndFirst } from '../../../../agents/common/single-writer.ts';
 import { node, pod } from '../support.ts';
 
 const NOW = Date.parse('2020-01-01T00:01:00Z');

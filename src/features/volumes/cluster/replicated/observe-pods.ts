@@ -1,7 +1,6 @@
 /** Turns the pods of a volume into facts: what keeps each on its node, and where it could run. */
 
 import { isPodFinished } from '../../../../../agents/cluster/common/pods.ts';
-import { isForOneNode } from '../../../../../agents/cluster/common/single-writer.ts';
 import { allUsersOf } from '../../../../../agents/cluster/common/volume-index.ts';
 import type {
   Node,
@@ -12,6 +11,7 @@ import type {
 } from '../../../../../agents/common/kinds.ts';
 import { admitsNode } from '../../../../../agents/common/node-selectors.ts';
 import { controllerOf } from '../../../../../agents/common/owners.ts';
+import { isForOneNode } from '../../../../../agents/common/single-writer.ts';
 import {
   firstUntolerated,
   TAINT_UNREACHABLE,

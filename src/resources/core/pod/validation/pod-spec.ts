@@ -16,6 +16,7 @@ import {
 import type { Pod, PodSpec, PodTemplateSpec } from '../../../generated/kinds.ts';
 import type { FieldError } from '../../../types.ts';
 import { validatePodLease } from '../fencing-lease.ts';
+import { validateStandInSwitch } from '../stand-in-switch.ts';
 import { validateAffinity } from './affinity.ts';
 import {
   type ContainerScope,
@@ -89,6 +90,7 @@ export function validatePodCreate(pod: Pod): FieldError[] {
   }
   errors.push(...validateProfilesAgree(pod, 'spec'));
   errors.push(...validatePodLease(pod, 'metadata.annotations'));
+  errors.push(...validateStandInSwitch(pod, 'metadata.annotations'));
   errors.push(...validateResolverOptions(pod.spec, 'spec.dnsConfig.options'));
   return errors;
 }
@@ -99,6 +101,7 @@ export function validatePodTemplate(template: PodTemplateSpec, field: string): F
     ...validateLabels(template.metadata?.labels, `${field}.labels`),
     ...validateAnnotations(template.metadata?.annotations, `${field}.annotations`),
     ...validatePodLease(template, `${field}.annotations`),
+    ...validateStandInSwitch(template, `${field}.annotations`),
     ...validatePodAnnotations(template, `${field}.annotations`),
     ...validatePodSpec(template.spec, `${field}.spec`, { isPod: false }),
     ...validateProfilesAgree(template, `${field}.spec`),

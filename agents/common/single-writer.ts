@@ -1,8 +1,8 @@
 /** Pods that must have terminated before a replacement runs, since their identity or volume must not be in use twice. Pure. */
 
-import { claimsOf } from '../../../src/resources/common/protection.ts';
-import type { PersistentVolumeClaim, Pod } from '../../common/kinds.ts';
-import { controllerOf } from '../../common/owners.ts';
+import { claimsOf } from '../../src/resources/common/protection.ts';
+import type { PersistentVolumeClaim, Pod } from './kinds.ts';
+import { controllerOf } from './owners.ts';
 
 /** Looks up a claim by namespace and name. */
 export type ClaimLookup = (
