@@ -1,4 +1,4 @@
-/** Every command and flag of a release works in this version: see test/fixtures/released. */
+/** Every command and flag of the last release still works: see test/fixtures/released. */
 
 import { readFile } from 'node:fs/promises';
 import t from 'tap';
@@ -6,6 +6,7 @@ import { findCommand, findOption } from '../../src/cli/command-tree.ts';
 import { createProgram } from '../../src/cli/program.ts';
 import { readSpelling } from '../../src/cli/released-spellings.ts';
 import { FEATURES } from '../../src/features/index.ts';
+import { LAST_RELEASE } from '../e2e/support/releases.ts';
 
 const program = await createProgram(FEATURES);
 const read = (line: string) => readSpelling(program, line.split(' '));
@@ -21,17 +22,15 @@ function exists(line: string): boolean {
   return rest.length === operands.length && hasFlag;
 }
 
-for (const release of ['0.2.0', '0.4.0', '0.5.0']) {
-  t.test(`released: the commands and flags of ${release} exist`, async (t) => {
-    const url = new URL(`../fixtures/released/${release}/cli.txt`, import.meta.url);
-    const released = (await readFile(url, 'utf8')).trim().split('\n');
-    t.ok(released.length > 100);
-    t.strictSame(
-      released.filter((line) => !exists(line)),
-      [],
-    );
-  });
-}
+t.test(`released: the commands and flags of ${LAST_RELEASE} exist`, async (t) => {
+  const url = new URL(`../fixtures/released/${LAST_RELEASE}/cli.txt`, import.meta.url);
+  const released = (await readFile(url, 'utf8')).trim().split('\n');
+  t.ok(released.length > 100);
+  t.strictSame(
+    released.filter((line) => !exists(line)),
+    [],
+  );
+});
 
 t.test('released: a spelling with one meaning becomes its noun and verb', async (t) => {
   const cases = {

@@ -1,4 +1,4 @@
-/** A node with Docker's containerd image store, beside one of release 0.2.0 with the classic store. */
+/** A node with Docker's containerd image store, beside one with the classic store. */
 
 import { writeFile } from 'node:fs/promises';
 import t from 'tap';
@@ -7,21 +7,18 @@ import { buildImageArchive } from '../../src/lab/image-archive.ts';
 import { DEBIAN_TESTING } from '../support/dockerd.ts';
 import { TestCluster, waitFor } from './support/cluster.ts';
 import { SKEIN } from './support/program.ts';
-import { installRelease } from './support/releases.ts';
 
 t.setTimeout(0);
-const { program } = await installRelease('0.2.0');
 const cluster = await TestCluster.start(t, {
   name: 'image-stores',
   nodes: 2,
   images: false,
-  program,
   dockerds: { node2: `${DEBIAN_TESTING}/dockerd` },
   containerdStores: ['node2'],
 });
 const directory = cluster.directory('node2');
 await cluster.stopHost('node2');
-await cluster.startHost('node2', [`--private-registry=${directory}/registries.yaml`], SKEIN);
+await cluster.startHost('node2', [`--private-registry=${directory}/registries.yaml`]);
 
 function run(name: string, nodeName: string, image: string): Promise<string> {
   const containers = [{ name: 'main', image, command: ['cat', '/origin'] }];

@@ -15,9 +15,8 @@ import { serveHttp } from '../features/git/support/servers.ts';
 import { TestRepository } from '../features/git/support/test-repository.ts';
 import { stockProgram } from '../support/stock-program.ts';
 import { TestCluster } from './support/cluster.ts';
-import { installRelease } from './support/releases.ts';
+import { installRelease, LAST_RELEASE } from './support/releases.ts';
 import {
-  adopted,
   baseFolder,
   configMap,
   dependentFolder,
@@ -47,7 +46,7 @@ process.env['PATH'] = [PATH, ...['helm', 'sops'].map((name) => dirname(stockProg
 );
 t.teardown(() => Object.assign(process.env, { PATH }));
 
-const release = await installRelease('0.5.0');
+const release = await installRelease(LAST_RELEASE);
 const ageKey = await runCommand(stockProgram('age-keygen'), []);
 const repository = await TestRepository.create(t);
 const main = await TestCluster.start(t, {
@@ -71,7 +70,6 @@ const encrypt: Encrypt = async (text, fields) => {
 const atBoth = <T>(act: (cluster: DeployingCluster) => Promise<T>) =>
   Promise.all([act(shop), act(office)]);
 const footprints = (): Promise<Footprint[]> => atBoth((cluster) => cluster.footprint());
-const adoptedVariables = () => shop.read('deployment/adopted', '{.spec..env[*].name}');
 const putShopFile = (text: string, ...further: readonly object[]) =>
   shop.put('shop.yaml', yamlOf(configMap('filed', text), workload('filed'), ...further));
 
@@ -86,13 +84,10 @@ async function step(claim: string, run: (t: Test) => Promise<void>): Promise<voi
   });
 }
 
-await step('0.5.0 deploys from every kind of source', async (t) => {
+await step('the last release deploys from every kind of source', async (t) => {
   const image = await buildImageArchive([busyboxImage(IMAGE, await readBusybox())]);
   await atBoth((one) => Promise.all([one.cluster.load(image), one.prepare(ageKey)]));
   await Promise.all([shop.mixed.join(office.mixed), office.mixed.join(shop.mixed)]);
-  await main.kubectl(['apply', '--server-side', '--field-manager=kustomize-controller', '-f=-'], {
-    input: yamlOf(adopted('KEPT', 'DROPPED', 'ONLY_FLUX')),
-  });
   await putShopFile('old', workload('mover'));
   await shop.put('kustomized', KUSTOMIZATION);
   const archive = await archiveOf({ 'templates/all.yaml': yamlOf(workload('charted')) });
@@ -109,7 +104,6 @@ await step('0.5.0 deploys from every kind of source', async (t) => {
   t.equal(await shop.read('jobs', '{.items[*].status.succeeded}'), '1 1', 'the hooks have run');
   t.equal(await shop.read('deployment/vault', '{..env[0].value}'), PASSWORD);
   t.match(await shop.read('deployment/kustomized', '{..configMapRef.name}'), /^env-\w{10}$/);
-  t.equal(await adoptedVariables(), 'KEPT DROPPED ONLY_FLUX');
 });
 
 await step('nothing is restarted, recreated or deployed again', async (t) => {
@@ -138,7 +132,7 @@ await step('each hub rolls a commit out to a site of the other release', async (
   t.strictSame(await running(), before, 'the other Bundle is left alone');
 });
 
-await step('a site of 0.5.0 gets Bundles with the new settings', async (t) => {
+await step('a site of the last release gets Bundles that depend on each other', async (t) => {
   await repository.commit(await dependentFolder(encrypt));
   await shop.follow('newer', { url, paths: ['newer'], ...TO_ALL_SITES });
   await shop.until('bundle/kiosk', '{.status.conditions[*].reason}', /DependencyMissing/);
@@ -149,8 +143,6 @@ await step('a site of 0.5.0 gets Bundles with the new settings', async (t) => {
   await office.becomesHealthy();
   t.equal(await office.read('deployment/kiosk', '{..env[0].value}'), PASSWORD);
   t.equal(await office.read('secret/base', '{.data.password}'), btoa(PASSWORD));
-  const warnings = await shop.read('gitrepository/newer', '{.status.warnings}');
-  t.match(warnings, /such as office, ignore diff\.comparePatches/);
 });
 
 await step('a refused change of a file applies nothing', async (t) => {
@@ -164,18 +156,6 @@ await step('a refused change of a file applies nothing', async (t) => {
   await putShopFile('corrected', workload('mover'));
   await shop.until(FILE, '{.status.state} {.status.claims}', 'Applied ');
   t.equal(await shop.read('configmap/filed', '{.data.text}'), 'corrected');
-});
-
-await step('a repair leaves the pod template of an adopted workload alone', async (t) => {
-  await shop.drift('adopted');
-  await shop.repairs('adopted');
-  t.equal(await adoptedVariables(), 'KEPT DROPPED ONLY_FLUX');
-});
-
-await step('a commit removes a field that 0.5.0 has adopted from Flux', async (t) => {
-  const commit = await repository.commit({ 'local/app/adopted.yaml': yamlOf(adopted('KEPT')) });
-  await shop.reaches(commit, 'local');
-  t.equal(await adoptedVariables(), 'KEPT');
 });
 
 await step('a workload moves from the file to git', async (t) => {

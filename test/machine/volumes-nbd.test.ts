@@ -9,7 +9,7 @@ import { startLoneGuest } from './support/lone-guest.ts';
 
 const [pattern = '.'] = process.argv.slice(2);
 const guest = await startLoneGuest(t, 't-vol-nbd');
-await shareCheckout(guest, ['0.5.0']);
+await shareCheckout(guest, []);
 const command = [
   'modprobe -a fuse loop xfs',
   // The disks of the nodes are files in /tmp, which is a tmpfs on Debian 13.

@@ -8,6 +8,7 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { createInterface } from 'node:readline';
 import t from 'tap';
+import { LAST_RELEASE } from '../e2e/support/releases.ts';
 import { NODE, shareCheckout } from './support/checkout.ts';
 import { GUEST_DEADLINE_MS } from './support/guest.ts';
 import { startLoneGuest } from './support/lone-guest.ts';
@@ -20,7 +21,7 @@ const CUTS = [5, 100];
 const PROGRAM = `${NODE} test/machine/volume-power/in-guest.ts`;
 
 const guest = await startLoneGuest(t, 't-vol-power');
-await shareCheckout(guest, ['0.4.0', '0.5.0']);
+await shareCheckout(guest, [LAST_RELEASE]);
 
 /** Cuts the power in the middle of the writes. Resolves with each case's last acknowledged record. */
 async function writeUntilCut(records: number): Promise<Map<string, number>> {

@@ -1,5 +1,3 @@
-/** Not in streams.test.ts, which also runs with 0.5.0: that release loses the frames. */
-
 import { text } from 'node:stream/consumers';
 import t from 'tap';
 import { startCluster } from './support.ts';

@@ -6,6 +6,7 @@ import t, { type Test } from 'tap';
 import { createVerbs } from '../../src/api/verbs/index.ts';
 import { createLocalClient } from '../../src/client/local-client.ts';
 import { Keyring } from '../../src/encryption/keyring.ts';
+import { compareReleases } from '../../src/features/maintenance/cli/check/releases.ts';
 import { systemClock } from '../../src/lib/clock.ts';
 import { parseJson } from '../../src/lib/exact-json.ts';
 import { runCommand } from '../../src/lib/linux/command.ts';
@@ -28,7 +29,7 @@ type Stored = {
 };
 type Release = keyof typeof OBJECT_COUNTS;
 
-const OBJECT_COUNTS = { '0.2.0': 39, '0.4.0': 29, '0.5.0': 30 };
+const OBJECT_COUNTS = { '0.2.0': 39, '0.4.0': 29, '0.5.0': 30, '0.6.0': 30 };
 const FIXTURES = new URL('../fixtures/released/', import.meta.url).pathname;
 /** Fields that change with every read, or while the cluster runs. */
 const OWN = new Set(['apiVersion', 'metadata', 'status']);
@@ -44,7 +45,9 @@ async function checkObjects(t: Test, root: string, release: Release): Promise<vo
   const node = await readOfflineNode(root);
   t.strictSame(node.faults, []);
   const state = await rebuildState(node.storage, 'commit', node.keyring);
-  t.equal(readRemovedVersions(state), 'inherited', 'discovery keeps its list');
+  // Only clusters that releases up to 0.5.0 have created list the removed API versions.
+  const removedVersions = compareReleases(release, '0.5.0') <= 0 ? 'inherited' : 'unlisted';
+  t.equal(readRemovedVersions(state), removedVersions, 'discovery keeps its list');
   const stored = new Map<string, Stored>();
   const listed = state.list('/');
   for (const { object } of listed.kind === 'listed' ? listed.items : []) {
@@ -68,7 +71,7 @@ for (const release of Object.keys(OBJECT_COUNTS) as Release[]) {
   });
 }
 
-for (const release of ['0.4.0', '0.5.0'] as const) {
+for (const release of ['0.4.0', '0.5.0', '0.6.0'] as const) {
   t.test(`released: the backup of ${release} restores every object unchanged`, async (t) => {
     const root = `${await scratch(t)}/data`;
     const options = { config: configOf(root), passphrase: 'a passphrase for tests' };

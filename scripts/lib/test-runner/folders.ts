@@ -16,10 +16,7 @@ const CLIENTS = [
 ];
 const PODS = [...labs('conformance-node', 'kubelet', 'soak', 'autonomy'), 'test/machine/'];
 const SERVICES = labs('network', 'conformance-cluster', 'dual-stack', 'ipv6-only');
-const REPLICATED = [
-  ...labs('replicated-volumes', 'upgrade-last', 'upgrade-from'),
-  'test/machine/volumes',
-];
+const REPLICATED = [...labs('replicated-volumes', 'upgrade-last'), 'test/machine/volumes'];
 const VOLUMES = [...labs('conformance-storage', 'applications', 'ecosystem'), ...REPLICATED];
 const INSTALLED = [...labs('debian-package', 'npm-package', 'release', 'upgrade'), 'test/machine/'];
 const COMMANDS = [...labs('node', 'site', 'remote-commands'), 'test/cli/'];
@@ -73,7 +70,7 @@ export const FOLDERS: Readonly<Record<string, readonly string[]>> = {
   'src/settings/': [...EVERY_LAB, 'test/cli/'],
   'src/store/': [...FAULTS, ...STORED, ...labs('api'), 'test/sim/'],
   'src/witness/': [...labs('witness', 'rolled-back-disks'), ...SPLITS, ...INSTALLED],
-  'src/workers/': labs('workers', 'roles', 'upgrade-last', 'upgrade-from'),
+  'src/workers/': labs('workers', 'roles', 'upgrade-last'),
 
   'agents/common/': EVERY_LAB,
   'agents/common/routing/': labs('ingress'),
@@ -132,13 +129,7 @@ export const FOLDERS: Readonly<Record<string, readonly string[]>> = {
   'src/extension/feature.ts': [...EVERY_LAB, ...labs('core-alone', 'extending')],
   'src/features/': [...EVERY_LAB, 'test/cli/'],
   'src/features/alerts/': labs('alerts'),
-  'src/features/backups/': labs(
-    'scheduled-backups',
-    'restore',
-    'unattended',
-    'upgrade-last',
-    'upgrade-from',
-  ),
+  'src/features/backups/': labs('scheduled-backups', 'restore', 'unattended', 'upgrade-last'),
   'src/features/certificates/': labs('tls-certificates'),
   'src/features/chaos/': [...labs('chaos-', 'disruption'), 'test/features/chaos/'],
   'src/features/chaos/faults/': [
@@ -162,7 +153,6 @@ export const FOLDERS: Readonly<Record<string, readonly string[]>> = {
       'fleet-upgrade',
       'upgrade-deployments',
       'upgrade-last',
-      'upgrade-from',
     ),
     'test/features/fleet/',
   ],
@@ -186,7 +176,7 @@ export const FOLDERS: Readonly<Record<string, readonly string[]>> = {
   'scripts/lib/package/': INSTALLED,
   'scripts/package': INSTALLED,
   'scripts/main/package.ts': INSTALLED,
-  'scripts/packaging/': [...INSTALLED, ...labs('rollout-last', 'rollout-from')],
+  'scripts/packaging/': [...INSTALLED, ...labs('rollout-last')],
   'scripts/lib/release/': labs('release'),
   'scripts/release': labs('release'),
   'scripts/main/release.ts': labs('release'),

@@ -1,4 +1,4 @@
-/** Every route that a release served is served by this version: see test/fixtures/released. */
+/** Every route that the last release served is still served: see test/fixtures/released. */
 
 import { readFile } from 'node:fs/promises';
 import t from 'tap';
@@ -7,10 +7,11 @@ import { GATEWAY_KINDS, type GatewayKind } from '../../../agents/common/routing/
 import { DEFINITIONS, definitionsOf } from '../../../scripts/lib/definitions.ts';
 import { CHAOS_LOADERS } from '../../../src/features/chaos/kinds/index.ts';
 import { CHART_KINDS } from '../../../src/features/charts/kinds/index.ts';
+import { LAST_RELEASE } from '../../e2e/support/releases.ts';
 import { putDefinitions } from '../../support/stored-definitions.ts';
 import { startServer } from './harness.ts';
 
-const RELEASES = ['0.2.0', '0.4.0', '0.5.0'];
+const ROUTES = new URL(`../../fixtures/released/${LAST_RELEASE}/routes.txt`, import.meta.url);
 const CHART_DEFINITIONS = await definitionsOf(CHART_KINDS);
 
 /** What a leader installs in every cluster. */
@@ -20,16 +21,11 @@ const PREINSTALLED = [
   ...(Object.keys(GATEWAY_KINDS) as GatewayKind[]).map(gatewayDefinition),
 ];
 
-async function routesOf(release: string): Promise<string[]> {
-  const url = new URL(`../../fixtures/released/${release}/routes.txt`, import.meta.url);
-  return (await readFile(url, 'utf8')).trim().split('\n');
-}
-
-t.test('released: the routes of every release are served', async (t) => {
+t.test('released: the routes of the last release are served', async (t) => {
   const server = await startServer(t, { usage: async () => [] });
   await server.createNamespace();
   await putDefinitions(server.store, PREINSTALLED);
-  const routes = new Set((await Promise.all(RELEASES.map(routesOf))).flat());
+  const routes = (await readFile(ROUTES, 'utf8')).trim().split('\n');
   const missing: string[] = [];
   const check = async (method: string, path: string): Promise<string | undefined> => {
     const body = method === 'GET' || method === 'DELETE' ? {} : { body: {} };
@@ -44,7 +40,7 @@ t.test('released: the routes of every release are served', async (t) => {
     const fault = await check(method, method === 'DELETE' ? `${place}?dryRun=All` : place);
     if (fault !== undefined) missing.push(fault);
   }
-  t.ok(routes.size > 1500);
+  t.ok(routes.length > 1500);
   t.strictSame(missing, []);
   t.ok(await check('GET', '/apis/apps/v1/namespaces/default/none'), 'others are noticed');
 });

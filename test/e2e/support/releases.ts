@@ -1,4 +1,7 @@
-/** Earlier releases, installed from this repository's history when a test first needs them. */
+/**
+ * Earlier releases, installed from this repository's history when they are first needed. Tests run
+ * only the last one. The older ones are peers in benchmarks, and can make samples of stored data.
+ */
 
 import { hash } from 'node:crypto';
 import { existsSync } from 'node:fs';
@@ -11,13 +14,9 @@ export type Release = {
   readonly version: string;
   /** The path of its `skein`. */
   readonly program: string;
-  /** The highest feature level that it understands. */
-  readonly level: number;
 };
 
 export type ReleaseName = keyof typeof RELEASES;
-/** The releases whose package has `skein upgrade`. */
-export type PackagedRelease = Exclude<ReleaseName, '0.2.0' | '0.3.0'>;
 
 type Source = Omit<Release, 'program'> & {
   readonly commit: string;
@@ -40,13 +39,14 @@ const MINOR_NUMBERS: Patch = {
   to: 'stat -c %Ld',
 };
 const RELEASES = {
-  '0.2.0': { commit: 'cdc7e8d', version: '0.2.0', level: 2, isBuilt: false },
-  '0.3.0': { commit: '616bb44', version: '0.3.0', level: 3, isBuilt: false },
-  '0.4.0': { commit: 'e2fafadb', version: '0.3.0', level: 4, isBuilt: true, patch: MINOR_NUMBERS },
-  '0.5.0': { commit: '329da2939', version: '0.5.0', level: 5, isBuilt: true },
+  '0.2.0': { commit: 'cdc7e8d', version: '0.2.0', isBuilt: false },
+  '0.3.0': { commit: '616bb44', version: '0.3.0', isBuilt: false },
+  '0.4.0': { commit: 'e2fafadb', version: '0.3.0', isBuilt: true, patch: MINOR_NUMBERS },
+  '0.5.0': { commit: '329da2939', version: '0.5.0', isBuilt: true },
+  '0.6.0': { commit: '6f22c0778', version: '0.6.0', isBuilt: true },
 } as const satisfies Record<string, Source>;
 
-export const LAST_RELEASE = '0.5.0' satisfies ReleaseName;
+export const LAST_RELEASE = '0.6.0' satisfies ReleaseName;
 
 /** Oldest first. */
 export const RELEASE_NAMES = Object.keys(RELEASES) as readonly ReleaseName[];
@@ -55,28 +55,23 @@ export const RELEASE_NAMES = Object.keys(RELEASES) as readonly ReleaseName[];
 export async function installRelease(
   name: ReleaseName,
 ): Promise<Release & Pick<Source, 'isBuilt'>> {
-  const { version, level, isBuilt } = RELEASES[name];
+  const { version, isBuilt } = RELEASES[name];
   const prefix = prefixOf(RELEASES[name]);
   if (!existsSync(prefix)) await install(RELEASES[name], prefix);
   return {
     version,
-    level,
     isBuilt,
     program: join(prefix, isBuilt ? 'dist' : '.', 'scripts/skein'),
   };
 }
 
-/** Builds the Debian package of a release with its own scripts into `out`, and returns its path. */
-export async function packageRelease(
-  name: PackagedRelease,
-  out: string,
-  architecture: string,
-): Promise<string> {
-  const { commit, version } = RELEASES[name];
-  await installRelease(name);
+/** Builds the last release's Debian package with its own scripts into `out`, and returns its path. */
+export async function packageLastRelease(out: string, architecture: string): Promise<string> {
+  const source = RELEASES[LAST_RELEASE];
+  const { commit, version } = source;
+  await installRelease(LAST_RELEASE);
   const epoch = await runTool('git', ['-C', ROOT, 'log', '-1', '--format=%ct', commit]);
-  // This is the path up to release 0.5.0. Later releases have scripts/main/package.ts.
-  const args = [join(prefixOf(RELEASES[name]), 'scripts/package.ts'), architecture, `--out=${out}`];
+  const args = [join(prefixOf(source), 'scripts/main/package.ts'), architecture, `--out=${out}`];
   await runTool(process.execPath, args, { SOURCE_DATE_EPOCH: epoch.trim() });
   return join(out, `skein_${version}_${architecture}.deb`);
 }

@@ -41,11 +41,6 @@ export function workload(name: string, container: object = {}): object {
   };
 }
 
-/** The Deployment that Flux has written before git adopts it, with these environment variables. */
-export function adopted(...variables: readonly string[]): object {
-  return workload('adopted', { env: variables.map((name) => ({ name, value: 'on' })) });
-}
-
 /** A kustomization for the manifests folder, whose pod template names a generated ConfigMap. */
 export const KUSTOMIZATION = {
   'workload.yaml': yamlOf(workload('kustomized', { envFrom: [{ configMapRef: { name: 'env' } }] })),
@@ -61,7 +56,6 @@ export async function firstCommit(encrypt: Encrypt): Promise<Changes> {
   const values = await encrypt(yamlOf({ password: PASSWORD }), 'password');
   return {
     'local/app/api.yaml': yamlOf(workload('api'), hook('migrate-api')),
-    'local/app/adopted.yaml': yamlOf(adopted('KEPT', 'DROPPED')),
     ...chart('local/chart', 'vault'),
     'local/chart/values.yaml': values,
     'local/chart/fleet.yaml': yamlOf({ name: 'vault' }),

@@ -2,7 +2,6 @@
 
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Test } from 'tap';
-import { OUR_LEVELS } from '../../../src/consensus/versions.ts';
 import { ApiClient } from '../../../src/lab/chaos/api-client.ts';
 import { VERSION } from '../../../src/lib/version.ts';
 import { Kubectl } from '../kubectl/kubectl.ts';
@@ -15,10 +14,9 @@ import { Writes } from '../support/writes.ts';
 
 export type RollingUpgrade = {
   readonly cluster: TestCluster;
-  readonly k: Kubectl;
   restartAs(t: Test, host: string, release: Release): Promise<void>;
-  /** Restarts all hosts as each release in turn, and writes meanwhile. */
-  rollOut(t: Test, ...releases: Release[]): Promise<void>;
+  /** Restarts all hosts as `release`, and writes meanwhile. */
+  rollOut(t: Test, release: Release): Promise<void>;
   /** Checks that no request has failed, no write is missing and no container was restarted. */
   nothingIsLost(t: Test): Promise<void>;
   /** Checks that a pod which starts now finds the Service by name. */
@@ -59,7 +57,7 @@ spec:
 
 /** Installs the package of this checkout. */
 export async function installCheckout(): Promise<Release> {
-  return { version: VERSION, program: await installTarball(), level: OUR_LEVELS.max };
+  return { version: VERSION, program: await installTarball() };
 }
 
 /** Starts the lab `name` with the release `from`, and the workload; both end with `t`. */
@@ -85,7 +83,7 @@ export async function beginUpgrade(t: Test, name: string, from: Release): Promis
     t.equal((await cluster.report(host)).version, version, `${host} runs ${version}`);
   }
 
-  async function rollOut(t: Test, ...releases: Release[]): Promise<void> {
+  async function rollOut(t: Test, release: Release): Promise<void> {
     let isRolling = true;
     const write = async () => {
       // Through all hosts in turn, also the one that is down.
@@ -95,7 +93,7 @@ export async function beginUpgrade(t: Test, name: string, from: Release): Promis
       }
     };
     const roll = async () => {
-      for (const release of releases) for (const host of hosts) await restartAs(t, host, release);
+      for (const host of hosts) await restartAs(t, host, release);
     };
     await Promise.all([
       write(),
@@ -122,7 +120,7 @@ export async function beginUpgrade(t: Test, name: string, from: Release): Promis
     t.match(answer, 'hello, I am nginx');
   }
 
-  return { cluster, k, restartAs, rollOut, nothingIsLost, newPodFindsService };
+  return { cluster, restartAs, rollOut, nothingIsLost, newPodFindsService };
 }
 
 /** Calls the cluster IP and every node port from the network namespace of the pod `client`. */

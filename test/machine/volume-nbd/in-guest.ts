@@ -1,7 +1,4 @@
-/**
- * Runs in the guest: agents of replicated volumes on devices of the kernel's NBD client. The source
- * of release 0.5.0 is in /host/0.5.0.
- */
+/** Runs in the guest: agents of replicated volumes on devices of the kernel's NBD client. */
 
 import { execFileSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
@@ -22,7 +19,6 @@ import { until } from '../../support/until.ts';
 
 t.setTimeout(0);
 const SMALL = { fsType: 'ext4', sizeBytes: 64 * MIB } as const;
-const RELEASED_AGENT = '/host/0.5.0/src/features/volumes/node/replicated-agent.ts';
 /** The kernel looks at each request that is in flight after this time. */
 const KERNEL_TIMER_MS = 30_000;
 const WAITING = { deadlineMs: 120_000, pollMs: 100 };
@@ -53,9 +49,9 @@ function startLoad(path: string) {
   };
 }
 
-async function restart(node: TestNode, agent?: string): Promise<void> {
+async function restart(node: TestNode): Promise<void> {
   await node.stop();
-  await node.start(agent);
+  await node.start();
 }
 
 /** The node's session, as its next agent would find it. */
@@ -364,40 +360,6 @@ t.test('volumes: a superseded primary completes no write', { timeout: 0 }, async
   await volume.inSync(a, b);
   await t.resolves(volume.closeAndCheck(a, b));
 });
-
-t.test(
-  'volumes: nodes come from 0.5.0 and return to it while mounted',
-  { timeout: 0 },
-  async (t) => {
-    const { a, b, volume } = await setUp(t);
-    for (const node of [a, b]) await restart(node, RELEASED_AGENT);
-    const path = await volume.create(SMALL);
-    const before = new Writer(path, 'before');
-    await restart(a);
-    await before.goesOn();
-    await before.stop();
-    t.match(await deviceOf(path), /^loop/, 'the upgraded node keeps the mount');
-    t.same(a.events, ['mounted']);
-    await volume.closeAndCheck(a, b);
-
-    await volume.promote(a);
-    t.match(await deviceOf(path), /^nbd/, 'the next session writes to a copy on 0.5.0');
-    await Promise.all([sh(VERIFIED, path), sh(OVERLAPPING, path)]);
-    t.equal(await volume.scrub(), 0);
-
-    const after = new Writer(path, 'after');
-    await after.goesOn();
-    await restart(a, RELEASED_AGENT);
-    await after.ended;
-    await remounted(a);
-    t.match(await deviceOf(path), /^loop/, '0.5.0 replaces the session');
-    t.same([await before.missingIn(path), await after.missingIn(path)], [[], []]);
-    await volume.inSync(a, b);
-    await t.resolves(volume.closeAndCheck(a, b));
-    t.equal(await connectedDevices(), '');
-    t.equal(a.daemons('disconnector')[0]?.isAlive(), false);
-  },
-);
 
 t.test('volumes: buffered writes end while memory is short', { timeout: 0 }, async (t) => {
   const { a, b, volume } = await setUp(t);

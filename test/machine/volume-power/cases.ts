@@ -9,8 +9,8 @@ export type Case = {
   /** The file systems of the volume, and of the disks that hold its images. Default ext4. */
   readonly fsType?: 'xfs';
   readonly diskType?: 'xfs';
-  /** The copies that a release serves. Default none. */
-  readonly released?: { readonly primary?: '0.4.0'; readonly other?: '0.4.0' | '0.5.0' };
+  /** The copy that the last release serves. Default none. */
+  readonly released?: Role;
   /** Makes it a control: the disks get no flushes, or the primary's image is not synchronous. */
   readonly sabotage?: 'flushes' | 'attribute';
 };
@@ -22,8 +22,8 @@ const NBD = { usesNbd: true } as const;
 const ALL_CASES: Readonly<Record<string, Case>> = {
   'through-xfs-on-ext4': { writesThrough: true, fsType: 'xfs' },
   'through-ext4-on-xfs': { writesThrough: true, diskType: 'xfs' },
-  'flushing-released-primary': { writesThrough: false, released: { primary: '0.4.0' } },
-  'flushing-released-other': { writesThrough: false, released: { other: '0.4.0' } },
+  'flushing-released-primary': { writesThrough: false, released: 'primary' },
+  'flushing-released-other': { writesThrough: false, released: 'other' },
   'control-without-flushes': { writesThrough: true, sabotage: 'flushes' },
   'control-without-attribute': { writesThrough: true, sabotage: 'attribute' },
   'nbd-through-xfs-on-ext4': { ...NBD, writesThrough: true, fsType: 'xfs' },
@@ -31,7 +31,7 @@ const ALL_CASES: Readonly<Record<string, Case>> = {
     ...NBD,
     writesThrough: true,
     diskType: 'xfs',
-    released: { other: '0.5.0' },
+    released: 'other',
   },
   'nbd-flushing-xfs-on-ext4': { ...NBD, writesThrough: false, fsType: 'xfs' },
   'nbd-flushing-ext4-on-xfs': { ...NBD, writesThrough: false, diskType: 'xfs' },

@@ -1,5 +1,5 @@
 /**
- * Runs in the guest, with the sources of releases in /host. A second argument selects cases.
+ * Runs in the guest, with the last release's source in /host. A second argument selects cases.
  *
  *     write   serves each case as a node does, writes records, and prints "<case> <n>" after each
  *     read    prints "<case> <role> <n>" for each copy that has the records up to n
@@ -17,6 +17,7 @@ import { Session } from '../../../src/features/volumes/node/session.ts';
 import { invariant } from '../../../src/lib/invariant.ts';
 import { syncDirectory } from '../../../src/lib/private-file.ts';
 import type { VolumeSpec } from '../../../src/resources/storage/replicated/replicated-volume.ts';
+import { LAST_RELEASE } from '../../e2e/support/releases.ts';
 import { type Case, casesNamed, ROLES, type Role } from './cases.ts';
 
 const [task, prefix = ''] = process.argv.slice(2);
@@ -28,10 +29,7 @@ const MIB = 1024 * 1024;
 const LINK = 1;
 /** Each record is written to the files of all lanes at once, so that writes and flushes overlap. */
 const LANES = [1, 2, 3];
-const RELEASED = {
-  '0.4.0': '/host/0.4.0/agents/node/volumes/replicated',
-  '0.5.0': '/host/0.5.0/src/features/volumes/node',
-};
+const RELEASED = `/host/${LAST_RELEASE}/src/features/volumes/node`;
 
 /** Arguments: the disk's file, its mount point, and its file system. No timer of ext4 flushes it. */
 const NEW_DISK = `set -e
@@ -83,13 +81,13 @@ async function serve(name: string, one: Case): Promise<string> {
   await runScript('copy the image', 'cp --reflink=never "$1" "$2"', [image, otherImage]);
   await allocate(otherImage, sizeBytes);
 
-  const { released = {}, writesThrough, usesNbd = false } = one;
-  const Primary: typeof Session = released.primary
-    ? (await import(`${RELEASED[released.primary]}/session.ts`)).Session
-    : Session;
-  const Other: typeof ReceiverDaemon = released.other
-    ? (await import(`${RELEASED[released.other]}/receiver.ts`)).ReceiverDaemon
-    : ReceiverDaemon;
+  const { released, writesThrough, usesNbd = false } = one;
+  const Primary: typeof Session =
+    released === 'primary' ? (await import(`${RELEASED}/session.ts`)).Session : Session;
+  const Other: typeof ReceiverDaemon =
+    released === 'other'
+      ? (await import(`${RELEASED}/receiver.ts`)).ReceiverDaemon
+      : ReceiverDaemon;
   const { signal } = new AbortController();
   const session = await Primary.create(pathsOf(name, 'primary'), sizeBytes, {
     writesThrough,

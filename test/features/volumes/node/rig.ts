@@ -49,11 +49,7 @@ export class TestNode {
     this.directory = directory;
   }
 
-  /** `agent` is the path of a release's replicated-agent.ts. Default: this version's. */
-  async start(agent?: string): Promise<void> {
-    const create: typeof createReplicatedAgent = agent
-      ? (await import(agent)).createReplicatedAgent
-      : createReplicatedAgent;
+  async start(): Promise<void> {
     const { directory, name } = this;
     const note = (fields: unknown, message?: unknown) => {
       this.logged.push({ node: name, message, ...(fields as object) });
@@ -61,7 +57,7 @@ export class TestNode {
     const levels = { debug: note, info: note, warn: note, error: note };
     const log = { ...silentLogger, ...levels, child: () => log };
     const deps = processAgentDeps({ client: this.#cluster.client, clock: systemClock, log }, name);
-    this.#running = create(deps, {
+    this.#running = createReplicatedAgent(deps, {
       clusterId: CLUSTER,
       root: `${directory}/disk/copies`,
       runDirectory: `${directory}/run`,
