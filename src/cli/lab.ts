@@ -66,6 +66,13 @@ function addLifeCommands(lab: Command): void {
     for (const warning of ignoredVariables(process.env)) sayAside(warning);
     say(`export KUBECONFIG=${await (await load()).labUp(options)}`);
   });
+  sub(lab, 'add', "give a running lab a further host; prints the host's name")
+    .option('--worker', 'the host joins as an untrusted worker')
+    .option('--cluster <name>', 'the cluster of the lab that the host joins (default: main)')
+    .action(async ({ name, worker, cluster }: Named & { worker?: boolean; cluster?: string }) => {
+      const { labAdd } = await load();
+      say(await labAdd({ name, isWorker: worker === true, cluster, report: sayAside }));
+    });
   sub(lab, 'down', 'stop a lab and remove everything it created').action(
     async ({ name }: Named) => {
       await (await load()).labDown(name, sayAside);

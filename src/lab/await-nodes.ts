@@ -1,7 +1,7 @@
 /** Waits for the nodes of a lab's cluster. */
 
 import { SkeinError } from '../lib/errors.ts';
-import { type LabPlan, nodesOf } from './plan.ts';
+import { type HostPlan, type LabPlan, nodesOf } from './plan.ts';
 import type { Report } from './session.ts';
 import { statusOf } from './status.ts';
 import { pause } from './wait.ts';
@@ -13,8 +13,15 @@ import { pause } from './wait.ts';
 const READY_DEADLINE_MS = 180_000;
 const POLL_MS = 100;
 
-/** Resolves when all nodes are Ready, and the cluster has its voters. Rejects if progress stops. */
-export async function waitNodesReady(plan: LabPlan, report: Report): Promise<void> {
+/**
+ * Resolves when the `awaited` nodes (default: all) are Ready, and the cluster has its voters. Rejects
+ * if progress stops.
+ */
+export async function waitNodesReady(
+  plan: LabPlan,
+  report: Report,
+  awaited: readonly HostPlan[] = nodesOf(plan),
+): Promise<void> {
   let deadline = 0;
   let furthest = -1;
   let shown = '';
@@ -32,7 +39,7 @@ export async function waitNodesReady(plan: LabPlan, report: Report): Promise<voi
     const line = `nodes ready: ${ready.length === 0 ? 'none yet' : ready.sort().join(', ')}`;
     if (line !== shown) report(line);
     shown = line;
-    const missing = nodesOf(plan).filter((host) => !ready.includes(host.name));
+    const missing = awaited.filter((host) => !ready.includes(host.name));
     // Until the other hosts vote, losing the first one would lose the cluster.
     const safe = status !== undefined && voters >= status.votersWanted;
     if (missing.length === 0 && safe) return;

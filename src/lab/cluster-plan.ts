@@ -14,14 +14,10 @@ export const MAIN_CLUSTER = 'main';
 const NAME = /^[a-z]([a-z0-9-]{0,30}[a-z0-9])?$/;
 
 /**
- * Returns the plan with `clusters`; its last `workers` nodes are workers. Throws config-invalid for a
- * bad name, a host that is unknown or named twice, and a cluster that no host could create.
+ * Returns the plan with `clusters`. Throws config-invalid for a bad name, a host that is unknown or
+ * named twice, and a cluster that no host could create.
  */
-export function withClusters(
-  plan: LabPlan,
-  clusters: readonly FurtherCluster[],
-  workers = 0,
-): LabPlan {
+export function withClusters(plan: LabPlan, clusters: readonly FurtherCluster[]): LabPlan {
   const nodes = nodesOf(plan).map(({ name }) => name);
   const names = new Set([MAIN_CLUSTER]);
   const byHost = new Map<string, string>();
@@ -37,7 +33,7 @@ export function withClusters(
       byHost.set(host, name);
     }
   }
-  const replicas = nodes.slice(0, nodes.length - workers);
+  const replicas = nodesOf(plan).flatMap(({ name, isWorker }) => (isWorker ? [] : name));
   for (const name of names) {
     if (replicas.some((host) => (byHost.get(host) ?? MAIN_CLUSTER) === name)) continue;
     refuse(`the cluster "${name}" needs one of the hosts ${replicas.join(', ')}`);

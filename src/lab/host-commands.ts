@@ -47,7 +47,8 @@ export function labBoot(name: string, hostName: string): Promise<void> {
   return onLab(name, (lab) => connectAndBoot(lab, hostOf(lab.plan, hostName)));
 }
 
-async function connectAndBoot(lab: LabSession, host: HostPlan): Promise<void> {
+/** Connects a host to the lab's network, and starts it and its container runtime. */
+export async function connectAndBoot(lab: LabSession, host: HostPlan): Promise<void> {
   await ensureSwitch(lab.plan);
   await ensureHostLink(lab.plan, host);
   await restoreFaults(lab);

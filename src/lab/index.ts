@@ -1,6 +1,7 @@
 /** The lab's interface for commands and tests. */
 
 export { labExec, labLoadImage, labLogFile } from './access.ts';
+export { labAdd } from './add-host.ts';
 export { LabCluster, type Output } from './cluster.ts';
 export {
   labClock,

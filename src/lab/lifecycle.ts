@@ -45,6 +45,7 @@ import {
   createState,
   type DockerSetup,
   type LabState,
+  planOf,
   readState,
   removeLab,
   removeRemains,
@@ -117,12 +118,8 @@ export async function labUp(options: LabUpOptions): Promise<string> {
     const existing = await readState(name);
     const had = existing?.ipFamilies ?? 'ipv4';
     const { ipFamilies = had } = options;
-    const hadWorkers = existing?.workers ?? 0;
-    if (existing && (existing.nodes !== nodes || hadWorkers !== workers || had !== ipFamilies)) {
-      const size = `${existing.nodes - hadWorkers} nodes${hadWorkers > 0 ? ` and --workers ${hadWorkers}` : ''}`;
-      const other = had === ipFamilies ? size : `--ip-families ${had}`;
-      throw existsOtherwise(name, `with ${other}`);
-    }
+    if (had !== ipFamilies && existing) throw existsOtherwise(name, `with --ip-families ${had}`);
+    if (existing) checkSameSize(existing, options);
     if (existing) checkSameRuntimes(existing, options, hosts);
     if (existing) checkSameLayout(existing, options);
     else await refuseLabElsewhere(name);
@@ -147,11 +144,15 @@ export async function labUp(options: LabUpOptions): Promise<string> {
     await ensureSwitch(lab.plan);
     for (const host of lab.plan.hosts) await ensureHostLink(lab.plan, host);
     await restoreFaults(lab);
-    const runtimes = hosts.map((host) => ({ host, runtime: runtimeOf(state, host) }));
+    const runtimes = nodesOf(lab.plan).map(({ name: host }) => ({
+      host,
+      runtime: runtimeOf(state, host),
+    }));
     const titles = [...new Set(runtimes.map(({ runtime }) => RUNTIMES[runtime].title))].join(
       ' or ',
     );
-    report(nodes === 1 ? `starting ${titles}` : `${nodes} hosts: starting ${titles} on each`);
+    const { length } = runtimes;
+    report(length === 1 ? `starting ${titles}` : `${length} hosts: starting ${titles} on each`);
     await Promise.all(lab.plan.hosts.map((host) => bootHost(lab, host)));
     for (const line of describeRuntimes(runtimes, lab.state.ociRuntimes)) report(line);
     await setProgram(lab, lab.plan.hosts, options.program);
@@ -222,6 +223,18 @@ async function daemonsOf(options: LabUpOptions, hosts: readonly string[]): Promi
   return { dockerds, containerdStores, containerds };
 }
 
+/** Throws config-invalid unless a lab has the size asked for, with or without its added hosts. */
+function checkSameSize(had: LabState, { name, nodes, workers = 0 }: LabUpOptions): void {
+  if (had.nodes === nodes + workers && (had.workers ?? 0) === workers) return;
+  const hosts = nodesOf(planOf(name, had));
+  const hasWorkers = hosts.filter(({ isWorker }) => isWorker).length;
+  if (hosts.length === nodes + workers && hasWorkers === workers) return;
+  const size = `${hosts.length - hasWorkers} nodes${hasWorkers > 0 ? ` and --workers ${hasWorkers}` : ''}`;
+  const growing =
+    nodes + workers > hosts.length ? `, or add a host: skein lab add${nameFlag(name)}` : '';
+  throw existsOtherwise(name, `with ${size}`, growing);
+}
+
 /** Throws config-invalid unless the hosts of a lab have the runtimes asked for. */
 function checkSameRuntimes(had: LabState, options: LabUpOptions, hosts: readonly string[]): void {
   const { name, runtimes, containerds } = options;
@@ -275,7 +288,7 @@ const describeClusters = (clusters: readonly FurtherCluster[] = []): string =>
     .sort()
     .join(' ');
 
-function existsOtherwise(name: string, how: string): SkeinError {
+function existsOtherwise(name: string, how: string, alternative = ''): SkeinError {
   const remedy = `take it down first: skein lab down${nameFlag(name)}`;
-  return new SkeinError('config-invalid', `lab "${name}" exists ${how}; ${remedy}`);
+  return new SkeinError('config-invalid', `lab "${name}" exists ${how}; ${remedy}${alternative}`);
 }

@@ -67,6 +67,8 @@ export type HostPlan = {
   readonly nat?: NatPlan;
   /** Only for a host outside the main cluster. */
   readonly cluster?: string;
+  /** Set if the host joins as an untrusted worker. */
+  readonly isWorker?: true;
   /** Set if the host runs a witness instead of a node, and no Docker. */
   readonly isWitness?: true;
 };
@@ -107,6 +109,8 @@ export type PlanOptions = {
   readonly index: number;
   /** Hosts node1 to node<nodes>. */
   readonly nodes: number;
+  /** The hosts that join as untrusted workers. Default none. */
+  readonly workers?: readonly string[];
   /** A further host, `witness`. Default false. */
   readonly witness?: boolean;
   /** Hosts whose address differs from the default for their number. */
@@ -147,6 +151,7 @@ export function planLab(options: PlanOptions): LabPlan {
       port: `p-${host}`,
       mac: `02:77:00:00:${hex(index)}:${hex(last)}`,
       dir: `${dir}/${host}`,
+      ...(options.workers?.includes(host) && { isWorker: true }),
     };
   };
   return {
@@ -169,6 +174,13 @@ export function planLab(options: PlanOptions): LabPlan {
 /** Returns the hosts that run a node. */
 export function nodesOf({ hosts }: LabPlan): readonly HostPlan[] {
   return hosts.filter(({ isWitness }) => !isWitness);
+}
+
+/** Returns a host that has `address` on the lab's link, or whose NAT router has it. */
+export function holderOf({ hosts }: LabPlan, address: string): HostPlan | undefined {
+  return hosts.find(({ addresses, nat }) =>
+    [...addresses, ...(nat?.router.outerAddresses ?? [])].includes(address),
+  );
 }
 
 /** Throws config-invalid if `address` is not available for `host` in this lab. */

@@ -49,14 +49,23 @@ export type HollowState = HollowSize & {
   readonly off: readonly number[];
 };
 
+/** A host that a running lab has got. */
+export type AddedHost = {
+  readonly isWorker: boolean;
+  /** Default: the main one. */
+  readonly cluster?: string | undefined;
+};
+
 export type LabState = LabDaemons & {
   readonly index: number;
-  /** All hosts but the witness. */
+  /** The number of hosts with which the lab was created, without the witness. */
   readonly nodes: number;
   /** Default false. */
   readonly witness?: boolean;
   /** The number of untrusted workers, which are the last of the `nodes` hosts. Default 0. */
   readonly workers?: number;
+  /** The hosts whose numbers follow those of the `nodes` hosts. Default none. */
+  readonly added?: readonly AddedHost[];
   readonly hosts: Readonly<Record<string, HostProcesses>>;
   readonly hollow?: HollowState;
   /** Pairs of hosts whose link is cut. */
@@ -135,9 +144,22 @@ const stateFile = (name: string): string => `${labRoot()}/${name}/lab.json`;
 
 /** Returns the plan for a lab's state. */
 export function planOf(name: string, state: LabState): LabPlan {
-  const { index, nodes, witness = false, addresses = {}, ipFamilies = 'ipv4', nats = [] } = state;
-  const options = { root: labRoot(), name, index, nodes, witness, addresses, ipFamilies };
-  return withClusters(withNat(planLab(options), nats), state.clusters ?? [], state.workers);
+  const { index, witness = false, addresses = {}, ipFamilies = 'ipv4', nats = [] } = state;
+  const added = (state.added ?? []).map((one, at) => ({
+    ...one,
+    host: `node${state.nodes + at + 1}`,
+  }));
+  const workers = [
+    ...Array.from({ length: state.workers ?? 0 }, (_, at) => `node${state.nodes - at}`),
+    ...added.filter(({ isWorker }) => isWorker).map(({ host }) => host),
+  ];
+  const clusters = (state.clusters ?? []).map(({ name, hosts }) => ({
+    name,
+    hosts: [...hosts, ...added.filter(({ cluster }) => cluster === name).map(({ host }) => host)],
+  }));
+  const nodes = state.nodes + added.length;
+  const options = { root: labRoot(), name, index, nodes, workers, witness, addresses, ipFamilies };
+  return withClusters(withNat(planLab(options), nats), clusters);
 }
 
 /**

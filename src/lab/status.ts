@@ -82,9 +82,10 @@ export async function labStatus(name: string): Promise<LabStatus> {
   );
   const { cuts, oneWayCuts = [], delays, hollow } = state;
   const kubeconfig = kubeconfigPath(plan);
-  const clusters = (state.clusters ?? []).map((cluster) => ({
-    ...cluster,
-    kubeconfig: kubeconfigPath(plan, cluster.name),
+  const clusters = (state.clusters ?? []).map(({ name }) => ({
+    name,
+    hosts: onlyCluster(plan, name).hosts.map((host) => host.name),
+    kubeconfig: kubeconfigPath(plan, name),
   }));
   return {
     name,

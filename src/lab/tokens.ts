@@ -14,10 +14,8 @@ const LEVEL_DEADLINE_MS = 180_000;
 /** Returns the join token for `newcomer`. */
 export function newToken(lab: LabSession, newcomer: HostPlan): Promise<string> {
   if (newcomer.isWitness) return restrictedToken(lab, 'witness');
-  const { nodes, workers = 0 } = lab.state;
-  const position = lab.plan.hosts.findIndex(({ name }) => name === newcomer.name);
-  const { cluster } = newcomer;
-  return position >= nodes - workers ? workerToken(lab, cluster) : askForToken(lab, cluster);
+  const { cluster, isWorker } = newcomer;
+  return isWorker ? workerToken(lab, cluster) : askForToken(lab, cluster);
 }
 
 /** Returns a token for untrusted workers. */

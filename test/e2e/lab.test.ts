@@ -203,6 +203,32 @@ t.test('lab: errors name what is wrong and what to do', async (t) => {
   t.match((await lab(B, 'down')).stderr, /there is no lab/, 'down says when there is nothing');
 });
 
+t.test('lab: a running lab gets a worker, and nodes, also while a host is dead', async (t) => {
+  await done(t, A, 'up', '--nodes', '2');
+  t.equal(await done(t, A, 'add', '--worker'), 'node3\n');
+  await done(t, A, 'kill', 'node3', '--whole-host');
+  t.equal(await done(t, A, 'add'), 'node4\n');
+  const { stdout } = await run(SKEIN, ['lab', 'exec', '--name', A, 'node1', SKEIN, 'status']);
+  t.match(stdout, /^node3 +untrusted-worker /m);
+  t.match(stdout, /^node4 +voter /m);
+  t.match((await kubectl(A, 'node4', 'get', 'node', 'node4')).stdout, /node4 +Ready/);
+  t.match((await statusOf(t, A)).hosts[2], { host: 'node3', up: false });
+
+  await done(t, A, 'up', '--nodes', '2');
+  t.match((await statusOf(t, A)).hosts[2], { skein: true }, 'the first command starts all hosts');
+  await done(t, A, 'up', '--nodes', '3', '--workers', '1');
+  await refused(t, /with 3 nodes and --workers 1; .* or add a host: \S*skein lab add --name/, [
+    ...['up', '--nodes', '5', '--name', A],
+  ]);
+
+  for (const host of ['node1', 'node2', 'node4']) await done(t, A, 'kill', host);
+  await refused(t, /no host leads/, ['add', '--name', A]);
+  t.equal((await statusOf(t, A)).hosts.length, 4, 'a refused host is not kept');
+  const { index } = await labFile(A);
+  await done(t, A, 'down');
+  await nothingLeft(t, A, index);
+});
+
 t.test('lab: down removes what crashed', async (t) => {
   await done(t, A, 'up', '--nodes', '2');
   const { index, hosts } = await labFile(A);

@@ -7,7 +7,14 @@ import {
 } from '../../src/lab/cluster-plan.ts';
 import { planLab } from '../../src/lab/plan.ts';
 
-const LAB = planLab({ root: '/labs', name: 'lab', index: 3, nodes: 4, witness: true });
+const LAB = planLab({
+  root: '/labs',
+  name: 'lab',
+  index: 3,
+  nodes: 4,
+  workers: ['node4'],
+  witness: true,
+});
 const cluster = (name: string, ...hosts: string[]) => ({ name, hosts });
 
 t.test('lab clusters: the hosts that no cluster names form the main one', async (t) => {
@@ -34,6 +41,6 @@ t.test('lab clusters: a cluster that could not start is refused', async (t) => {
     [[cluster('a', 'node4')], /"a" needs one of the hosts node1, node2, node3$/],
     [[cluster('a', 'node1', 'node2', 'node3')], /"main" needs one/],
   ] as const) {
-    t.throws(() => withClusters(LAB, clusters, 1), message);
+    t.throws(() => withClusters(LAB, clusters), message);
   }
 });

@@ -46,6 +46,14 @@ export const TESTING_HELP: HelpTable = {
         'sudo skein lab up --name pair --nodes 2 --witness',
     },
   },
+  'lab add': {
+    summary: 'give a running lab a further host',
+    group: 'Run a lab',
+    examples: {
+      'Add a node': 'sudo skein lab add',
+      'Add an untrusted worker': 'sudo skein lab add --worker',
+    },
+  },
   'lab status': {
     summary: 'show what runs on each host',
     group: 'Run a lab',
