@@ -14,9 +14,6 @@ import type { SuiteReport } from '../lib/conformance/report.ts';
 import { roundsOf, selectionFlags } from '../lib/conformance/selection.ts';
 import { verdictOf } from '../lib/conformance/verdict.ts';
 
-/** A lab's pods tolerate a lost node for 2 s, but the specs expect Kubernetes' default. */
-const NODE_FLAGS = ['--default-toleration-seconds=300'];
-
 const report = (line: string): void => console.error(line);
 
 async function requireFiles({ programs, images }: RunRequest): Promise<void> {
@@ -73,7 +70,6 @@ async function runInLab(
       name: lab,
       nodes: 2,
       workers: 1,
-      flags: NODE_FLAGS,
       report,
     });
     for (const archive of request.images) await labLoadImage(lab, archive, report);

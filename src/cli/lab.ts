@@ -126,6 +126,7 @@ export function describeLab(status: LabStatus): string {
   return [
     formatTable([...header, 'ROLE', 'TERM', 'REVISION', 'LEADER'], rows),
     ...describeRuntimes(status.hosts, status.ociRuntimes),
+    ...status.differences.map(({ flag, reason }) => `not the default: ${flag} (${reason})`),
     ...status.hosts.flatMap(describeNat),
     ...status.cuts.map(([a, b]) => `cut: ${a} - ${b}`),
     ...status.oneWayCuts.map(([from, to]) => `cut: ${from} > ${to}, one way`),

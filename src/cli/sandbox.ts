@@ -11,7 +11,7 @@ import {
   findSandboxes,
   kubeconfigIn,
 } from '../sandbox/directory.ts';
-import { NO_CONTAINERS, TOLERATION_SECONDS } from '../sandbox/plan.ts';
+import { NO_CONTAINERS } from '../sandbox/plan.ts';
 import { type Killed, type Sandbox, type SandboxStatus, withSandbox } from '../sandbox/sandbox.ts';
 import { formatTable, printSecret, say, sayAside } from './output.ts';
 
@@ -67,7 +67,7 @@ export async function killNode(node: string | undefined): Promise<void> {
   say(
     leader === undefined
       ? `${killed} was killed. Without two nodes there is no quorum, and nothing can change.`
-      : `${killed} was killed, and ${leader} leads. Its pods are replaced ${TOLERATION_SECONDS} s after it is NotReady.`,
+      : `${killed} was killed, and ${leader} leads. Deployments start stand-ins for its pods once it is NotReady.`,
   );
   sayAside('To start it again: skein sandbox start');
 }

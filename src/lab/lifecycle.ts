@@ -38,6 +38,7 @@ import {
   removeHostLink,
   removeSwitch,
 } from './network.ts';
+import { labFlags } from './node-flags.ts';
 import { type HostPlan, LAB_NODES_MAX, type LabFamilies, nodesOf } from './plan.ts';
 import { checkRights, refuseLabElsewhere, vacateContainerCgroup } from './prerequisites.ts';
 import { LabSession, nameFlag, type Report } from './session.ts';
@@ -83,27 +84,6 @@ export type LabUpOptions = WantedDaemons & {
   readonly report: Report;
 };
 
-/**
- * Flags for every node of a lab. Hosts are killed on purpose, so pods tolerate a lost node for 2 s
- * instead of five minutes. The disk is shared with the machine, so its usage must not evict pods or
- * delete images.
- */
-const LAB_FLAGS = [
-  '--default-toleration-seconds=2',
-  '--cloud-volumes=local',
-  '--log-level=info',
-  '--eviction-hard=memory.available<100Mi',
-  '--image-gc-high-threshold-percent=100',
-];
-const FAMILY_FLAGS: Readonly<Record<LabFamilies, readonly string[]>> = {
-  ipv4: [],
-  dual: [
-    '--cluster-cidr=10.244.0.0/16,fd00:10:244::/56',
-    '--service-cidr=10.96.0.0/16,fd00:10:96::/112',
-  ],
-  ipv6: ['--cluster-cidr=fd00:10:244::/56', '--service-cidr=fd00:10:96::/112'],
-};
-
 /** Starts a lab, or completes one that is partly started. Returns the main kubeconfig's path. */
 export async function labUp(options: LabUpOptions): Promise<string> {
   const { name, workers = 0, report, flags = [], docker = 'bare', faults = false } = options;
@@ -135,7 +115,10 @@ export async function labUp(options: LabUpOptions): Promise<string> {
       ipFamilies,
       nats: options.nats ?? [],
       clusters: options.clusters ?? [],
-      flags: [...LAB_FLAGS, ...FAMILY_FLAGS[ipFamilies], ...flags],
+      flags: [
+        ...labFlags({ diskMib: options.diskMib, ipFamilies }).map(({ flag }) => flag),
+        ...flags,
+      ],
     };
     const state = existing ?? (await createState(name, wanted, await machineNetworks()));
     const lab = new LabSession(name, state);

@@ -12,6 +12,7 @@ import { SkeinError } from '../lib/errors.ts';
 import { type FurtherCluster, kubeconfigPath, onlyCluster } from './cluster-plan.ts';
 import { readFaults } from './host-faults.ts';
 import { runtimeOf } from './host-runtime.ts';
+import { type Difference, differencesOf } from './node-flags.ts';
 import type { HostPlan, NatPlan } from './plan.ts';
 import { observeProcessFaults, type ProcessFaults } from './process-faults.ts';
 import { controlSocketOf, type LabSession, openLab } from './session.ts';
@@ -43,6 +44,8 @@ export type LabStatus = {
   readonly hosts: readonly LabHostStatus[];
   /** By host, the default OCI runtime of its Docker or containerd. */
   readonly ociRuntimes?: LabState['ociRuntimes'];
+  /** The flags in which the nodes differ from the product's defaults. */
+  readonly differences: readonly Difference[];
   readonly cuts: LabState['cuts'];
   readonly oneWayCuts: LabState['cuts'];
   readonly delays: readonly DelayRule[];
@@ -91,6 +94,7 @@ export async function labStatus(name: string): Promise<LabStatus> {
     name,
     hosts,
     ociRuntimes: state.ociRuntimes,
+    differences: differencesOf(state),
     cuts,
     oneWayCuts,
     delays,

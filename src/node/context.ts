@@ -40,6 +40,8 @@ export type Shared = {
 export type Simulation = {
   createAgents(deps: NodeAgentDeps): NodeAgents;
   readonly streamsFor: StreamsFor;
+  /** Tells whether the machine of a silent node still answers. */
+  readonly probeHost: (node: string) => Promise<boolean>;
 };
 
 /** The parts of a node up to and including its store. The services are started on top of these. */

@@ -19,8 +19,6 @@ export type StartOrder = { readonly token?: string };
 export const REPLICA_NUMBERS = [1, 2, 3] as const;
 export const PORTS_PER_REPLICA = 2;
 export const NO_CONTAINERS = 'no container runs in a sandbox: its pods are simulated';
-/** The default toleration of pods for a lost node, as in a lab. A real cluster's default is 300. */
-export const TOLERATION_SECONDS = 2;
 
 /** The variables that a replica inherits: PATH, and those that the `skein` launcher sets. */
 const INHERITED = [
@@ -60,7 +58,6 @@ export function settingsOf(plan: ReplicaPlan): Partial<Record<SettingKey, unknow
     writeKubeconfig: false,
     snapshots: 'off',
     anonymousAuth: false,
-    defaultTolerationSeconds: TOLERATION_SECONDS,
   };
 }
 

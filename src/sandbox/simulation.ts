@@ -55,5 +55,8 @@ export function simulationOf(node: HollowSpec): Simulation {
     // Refuse before the connection is upgraded. Otherwise `kubectl port-forward` would wait for its
     // first client before it showed the error.
     streamsFor: () => Promise.reject(badRequest(NO_CONTAINERS)),
+    // Simulated pods end with their replica, so a killed replica is a lost machine. A real probe
+    // would get an answer from loopback, and the pods would count as still serving.
+    probeHost: async () => false,
   };
 }

@@ -282,7 +282,7 @@ t.test('cli: reset deletes only a node’s directory', async (t) => {
   t.match(err, /--data-dir: .* is no data directory of a node/);
 });
 
-t.test('cli: lab status shows hosts and all current faults', async (t) => {
+t.test('cli: lab status shows hosts, changed defaults and all current faults', async (t) => {
   const text = describeLab({
     name: 'lab',
     hosts: [
@@ -304,6 +304,7 @@ t.test('cli: lab status shows hosts and all current faults', async (t) => {
         },
       },
     ],
+    differences: [{ flag: '--cgroup-root', reason: 'one tree' }],
     cuts: [['node1', 'node2']],
     oneWayCuts: [['node3', 'node2']],
     delays: [{ a: 'node1', b: 'node3', delayMs: 20, lossPercent: 1 }],
@@ -313,6 +314,7 @@ t.test('cli: lab status shows hosts and all current faults', async (t) => {
     text,
     `HOST   ADDRESS     MACHINE  DOCKER  SKEIN  ROLE  TERM  REVISION  LEADER
 node1  10.77.0.11  up       up      down   -     -     -         -
+not the default: --cgroup-root (one tree)
 cut: node1 - node2
 cut: node3 > node2, one way
 delay: node1 - node3: 20 ms, 1 % lost

@@ -16,4 +16,5 @@ const SUITES: Suites = {
   why: whySuite,
 };
 
-await runSuites(t, { name: 'applications' }, SUITES);
+// The suite `storage` applies a manifest whose StorageClass names a cloud's provisioner.
+await runSuites(t, { name: 'applications', flags: ['--cloud-volumes=local'] }, SUITES);

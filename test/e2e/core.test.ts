@@ -56,11 +56,8 @@ spec:
       - {name: main, image: busybox, imagePullPolicy: Never, command: [sh, -c, 'echo waiting; sleep 10000']}
 `;
 
-/**
- * Its pods start when the ConfigMap of their release exists, which holds a rollout in its middle.
- * They stay on an unreachable node for `patienceSeconds`.
- */
-const web = (release: number, image: string, patienceSeconds = 3600) => `
+/** Its pods start when the ConfigMap of their release exists, which holds a rollout in its middle. */
+const web = (release: number, image: string) => `
 apiVersion: apps/v1
 kind: Deployment
 metadata: {name: web}
@@ -71,7 +68,6 @@ spec:
     metadata: {labels: {app: web, release: '${release}'}}
     spec:
       terminationGracePeriodSeconds: 1
-      tolerations: [{operator: Exists, effect: NoExecute, tolerationSeconds: ${patienceSeconds}}]
       containers:
       - name: web
         image: ${image}
@@ -255,7 +251,7 @@ t.test('core: the leader is killed in a rollout, and no container notices', asyn
 
 t.test('core: the leader loses its power in a rollout, which the others finish', async (t) => {
   const clients = await podsOf('app=client');
-  await beginRollout(3, web(3, 'k8s-demo:latest', 1));
+  await beginRollout(3, web(3, 'k8s-demo:latest'));
   const dead = await killLeader(t, true);
   const survivors = hosts.filter((one) => one !== dead);
   await kubectl('create configmap release-3 --from-literal=release=three');
@@ -273,6 +269,24 @@ t.test('core: the leader loses its power in a rollout, which the others finish',
     t.equal(containersOn(now, node), containersOn(clients, node), `no restart on ${node}`);
   }
   await served(t, pods, hosts);
+});
+
+t.test('core: a pod stands in for that of a host without power, until it returns', async (t) => {
+  const before = await readyPods('app=web', REPLICAS);
+  const dead = before[0]?.spec.nodeName ?? '';
+  host = hosts.find((one) => one !== dead) ?? '';
+  await cluster.kill(dead, true);
+  const serving = await waitFor('as many ready pods on the other hosts', async () => {
+    const pods = (await podsOf('app=web')).filter(({ spec }) => spec.nodeName !== dead);
+    return pods.length === REPLICAS && pods.every(isPodReady) && pods;
+  });
+  await served(t, serving, [host]);
+  await comesBack(t, dead);
+  t.strictSame(
+    namesOf(await readyPods('app=web', REPLICAS)),
+    namesOf(before),
+    'the first pods stay',
+  );
 });
 
 t.test('core: what is deleted leaves no object, container, volume or rule', async (t) => {

@@ -10,12 +10,7 @@ import type { Node, Pod } from '../../src/resources/generated/kinds.ts';
 import { TestCluster, waitFor } from './support/cluster.ts';
 import { SKEIN } from './support/program.ts';
 
-const cluster = await TestCluster.start(t, {
-  name: 'hollow',
-  nodes: 1,
-  images: false,
-  flags: ['--default-toleration-seconds=300'],
-});
+const cluster = await TestCluster.start(t, { name: 'hollow', nodes: 1, images: false });
 const hollow = (...args: string[]) =>
   runCommand(SKEIN, ['lab', 'hollow', ...args, '--name', cluster.name]);
 const list = async <T>(...args: string[]): Promise<T[]> =>

@@ -57,7 +57,7 @@ function ingress(name: string, paths: Readonly<Record<string, string>>) {
   };
 }
 
-/** A pod on each node. They wait for a silent node as in a real cluster: a lab evicts at once. */
+/** A pod on each node. Their own toleration prevents stand-ins, so only the routing reacts. */
 async function deployment() {
   const spec = {
     containers: [await echoContainer(['a', 'b'])],

@@ -28,8 +28,6 @@ const LAB = 't-arm64';
 const [AMD64, ARM64] = ['node1', 'node2'];
 const SLOW = { timeout: 0 };
 const ENCRYPTED = '--pod-network-encryption=required';
-/** The product's default. With a lab's 2 s, one stall of the emulated guest would evict its pods. */
-const TOLERATION = '--default-toleration-seconds=300';
 const NODE_PORTS = { 'web-node1': 30001, 'web-node2': 30002, names: 30003 };
 const MIB = 1024 * 1024;
 const FILLED_MIB = 32;
@@ -55,7 +53,7 @@ spec:
   ingress: [{ from: [{ podSelector: { matchLabels: { app: web-node1 } } }] }]
 `;
 
-const cluster = await TestCluster.start(t, { name: LAB, nodes: 1, flags: [ENCRYPTED, TOLERATION] });
+const cluster = await TestCluster.start(t, { name: LAB, nodes: 1, flags: [ENCRYPTED] });
 const guest = await Guest.add(LAB, 'arm64');
 await guest.powerOn();
 await installSkein(guest);

@@ -133,14 +133,22 @@ export type EventKind = keyof typeof EVENTS;
 
 export const eventOf = (kind: EventKind): SiteEvent => EVENTS[kind];
 
-/** Evicted pods are reported for an hour, unless the operator deletes them. */
+/**
+ * A node keeps its DiskPressure, and takes no pods, for five minutes after the disk has room again.
+ * Evicted pods are reported for an hour, unless the operator deletes them.
+ */
 async function fillDisk({ site }: Scene, machine: string): Promise<Sequel> {
   await fillDataDisk({ dir: site.cluster.directory(machine) });
+  const takesPods = async () =>
+    !(await site.kubectl('get', 'nodes', '-o=jsonpath={..taints}')).includes('disk-pressure');
   const verify = async () => {
     await site.healthy();
     await site.kubectl('delete', 'pods', '-A', '--field-selector=status.phase=Failed');
   };
-  return { verify };
+  return {
+    end: () => waitFor('the end of the disk pressure', takesPods, WORK_DEADLINE_MS),
+    verify,
+  };
 }
 
 async function drain({ site, observer }: Scene, node: string): Promise<Sequel> {

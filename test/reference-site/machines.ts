@@ -15,18 +15,13 @@ export const MACHINES = [WITNESS, HUB, ...NODES] as const;
 /** The site's name at the hub. */
 export const SITE_NAME = 'shop-1';
 
-/** For `labUp`. As on real machines, pods stay on a lost node for minutes, and a full disk evicts. */
+/** For `labUp`. Each host has a data disk of its own, which can be filled. */
 export const TOPOLOGY = {
   nodes: 3,
   workers: 1,
   witness: true,
   nats: [{ hosts: [WORKER] }],
   clusters: [{ name: 'hub', hosts: [HUB] }],
-  flags: [
-    '--default-toleration-seconds=300',
-    '--eviction-hard=memory.available<100Mi,nodefs.available<10%',
-    '--eviction-pressure-transition-period=10s',
-  ],
   diskMib: 4096,
 } as const;
 

@@ -67,10 +67,7 @@ t.test('sandbox core: three nodes run a Deployment behind a Service', SLOW, asyn
   const metadata = { ...WEB, labels: LABELS };
   const template = {
     metadata: { labels: LABELS },
-    spec: {
-      containers: [{ name: 'web', image: 'web:1' }],
-      tolerations: [{ operator: 'Exists', effect: 'NoExecute', tolerationSeconds: 1 }],
-    },
+    spec: { containers: [{ name: 'web', image: 'web:1' }] },
   };
   await apps.createNamespacedDeployment({
     ...DEFAULT,
@@ -97,7 +94,7 @@ t.test('sandbox core: the leader is killed, and the others take over', SLOW, asy
   t.ok(survivors.includes(`${await leader()}`), 'another node leads');
   t.same((await core.readNamespacedConfigMap(WEB)).data, data);
   const hasMoved = async () => !(await servedBy(6, 'web:1')).includes(dead);
-  await until(hasMoved, `replacements for the pods of ${dead}`, PATIENT);
+  await until(hasMoved, `stand-ins for the pods of ${dead}`, PATIENT);
   await change('/spec/template/spec/containers/0/image', 'web:2');
   t.strictSame(await servedBy(6, 'web:2'), survivors, 'a rollout finishes on two nodes');
 });

@@ -4,6 +4,7 @@ import { once } from 'node:events';
 import { readdir, readFile, readlink, stat } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import t from 'tap';
+import { isPodReady } from '../../agents/cluster/common/pods.ts';
 import type { ConsoleSession } from '../../src/contracts/console-session.ts';
 import { dataPaths } from '../../src/data-directory/data-dir.ts';
 import type { Pod } from '../../src/resources/generated/kinds.ts';
@@ -28,8 +29,8 @@ async function nodesOfWeb(): Promise<string> {
   const { items } = JSON.parse(await user.kubectl('get pods -l app=web -o=json')) as {
     items: Pod[];
   };
-  const running = items.filter(({ status }) => status?.phase === 'Running');
-  return running
+  return items
+    .filter(isPodReady)
     .map(({ spec }) => spec.nodeName)
     .sort()
     .join();
@@ -153,7 +154,7 @@ t.test('sandbox: one that starts is reported so', SLOW, async (t) => {
   await once(starting, 'exit');
 });
 
-t.test("sandbox: the dead node's pod is replaced, and the node returns", SLOW, async (t) => {
+t.test("sandbox: the dead node's pod gets a stand-in, and the node returns", SLOW, async (t) => {
   const isReplaced = (names: string) =>
     names.split(',').length === 3 && !names.includes(`${leader}`);
   await until(async () => isReplaced(await nodesOfWeb()), 'new pods', PATIENT);

@@ -49,7 +49,7 @@ export type ControllerComponents = {
 
 /** Registers every controller; they start and stop with this node's leadership. */
 export function startControllers(
-  { core, config, shared, stops }: NodeContext,
+  { core, config, shared, stops, simulation }: NodeContext,
   components: ControllerComponents,
 ): void {
   const { clock, random, log } = shared;
@@ -107,7 +107,7 @@ export function startControllers(
     nodeLifecycle: {
       defaultTolerationSeconds: config.defaultTolerationSeconds,
       liveness: components.liveness,
-      probeHost: (node) => probeHost(store, node),
+      probeHost: simulation?.probeHost ?? ((node) => probeHost(store, node)),
     },
     nodeRoles: {
       roles: nodeRoles(store),

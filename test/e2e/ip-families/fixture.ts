@@ -59,8 +59,7 @@ export async function startFixture(t: Test, ipFamilies: LabFamilies): Promise<Fi
       startupProbe: { ...patient, grpc: { port: 5000 } },
       readinessProbe: { ...patient, httpGet: { port: SERVER_PORT.http } },
     },
-    // A lab evicts pods two seconds after their node falls silent.
-    { labels: { app: 'server' }, tolerations: [{ operator: 'Exists' }] },
+    { labels: { app: 'server' } },
   );
   await Promise.all([client.ready(), server.ready()]);
   return { cluster, pods, client, server, seen: { pod: {}, outside: {} } };

@@ -10,9 +10,6 @@ const NAMESPACE = 'continuity';
 const PER_SECOND = 200;
 const PROGRAM = new URL('./load-program.ts', import.meta.url).pathname;
 
-/** The default of a real cluster: a lab evicts after two seconds. */
-const PATIENT = 'tolerations: [{operator: Exists, effect: NoExecute, tolerationSeconds: 300}]';
-
 const SERVER = `{name: main, image: "${NET}", imagePullPolicy: Never, resources: {requests: {cpu: 100m}},
         readinessProbe: {tcpSocket: {port: 8080}, periodSeconds: 1, timeoutSeconds: 5}}`;
 
@@ -28,7 +25,6 @@ spec:
   template:
     metadata: {labels: {app: web}}
     spec:
-      ${PATIENT}
       terminationGracePeriodSeconds: 3
       topologySpreadConstraints:
       - {maxSkew: 1, topologyKey: kubernetes.io/hostname, whenUnsatisfiable: DoNotSchedule, nodeTaintsPolicy: Honor,
@@ -43,7 +39,6 @@ spec:
   nodeName: node2
   hostname: single
   subdomain: headless
-  ${PATIENT}
   terminationGracePeriodSeconds: 0
   containers:
   - ${SERVER}
@@ -71,7 +66,6 @@ kind: Pod
 metadata: {name: client}
 spec:
   nodeName: node1
-  ${PATIENT}
   terminationGracePeriodSeconds: 0
   volumes: [{name: program, configMap: {name: program}}]
   initContainers:

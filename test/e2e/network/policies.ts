@@ -49,17 +49,15 @@ export async function policies(t: Test, cluster: TestCluster): Promise<void> {
   t.strictSame([applied.code, applied.stderr], [0, ''], 'policies are accepted without a warning');
   const ports = [{ name: 'http', containerPort: 8080, hostPort: HOST_PORT }];
   const readinessProbe = { tcpSocket: { port: 8080 }, periodSeconds: 1, timeoutSeconds: 5 };
-  // A lab evicts the pods of a silent node after two seconds.
-  const tolerations = [{ operator: 'Exists' }];
   const server = await serverOn(
     t,
     pods,
     'node2',
     { ports, readinessProbe },
-    { labels: { role: 'server' }, tolerations },
+    { labels: { role: 'server' } },
   );
   const client = (node: string, friend: string) =>
-    serverOn(t, pods, node, {}, { labels: { role: 'client', friend }, tolerations });
+    serverOn(t, pods, node, {}, { labels: { role: 'client', friend } });
   const [friend, stranger, neighbour] = await Promise.all([
     client('node1', 'yes'),
     client('node1', 'no'),

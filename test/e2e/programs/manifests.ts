@@ -24,10 +24,7 @@ export type ProgramPod = {
 /** The programs need the machine's C library, and Argo CD needs git. */
 const SYSTEM_DIRECTORIES = ['/usr', '/lib', '/lib64'].filter((path) => existsSync(path));
 
-/**
- * Fields of a pod's spec in YAML that keep the pod on its host. A lab would evict it two seconds
- * after the host has restarted Skein, or has been too busy for a heartbeat.
- */
+/** Fields of a pod's spec in YAML that keep the pod on its host, whatever happens to the node. */
 export function pinnedTo(host: string, indent = '  '): string {
   return `\n${indent}nodeName: ${host}\n${indent}tolerations: [{operator: Exists}]`;
 }

@@ -23,8 +23,6 @@ export type VolumeLabOptions = Pick<
   'name' | 'nodes' | 'workers' | 'witness' | 'program' | 'nats' | 'ipFamilies' | 'clusters'
 >;
 
-/** A lab's own toleration of 2 s would move pods that the volume's fail-over leaves behind. */
-const FLAGS = ['--default-toleration-seconds=300'];
 const READ_DEADLINE_MS = 5_000;
 const EVIDENCE = [
   [
@@ -66,7 +64,6 @@ export class VolumeLab {
       program: SKEIN,
       ...options,
       ...testRuntimes(options),
-      flags: FLAGS,
       report: quiet,
     });
     const cluster = await TestCluster.open(options.name);
