@@ -71,7 +71,9 @@ await t.test('edge site: addresses and fenced pods follow the leader in a cut', 
 );
 
 await t.test('edge site: the demo is scaled while each host is off', { timeout: 0 }, async (t) => {
-  t.match(await onMachine(page.next()), 'The cluster is up');
+  const said = await onMachine(page.next());
+  t.match(said, 'The cluster is up');
+  t.notMatch(said, 'pulling the plug', 'a lab that exists is not disturbed');
   const lines = page.next();
   for (const [replicas, off, asked] of [
     [2, 'node1', 'node2'],

@@ -85,6 +85,14 @@ t.test('up: the demo answers, and the printed commands work behind the proxy', a
   t.match(output, /demo-.* Running .*a flock in flight/s);
 });
 
+t.test("up: the demo survives its host's power cut, and has one pod again", async (t) => {
+  const story =
+    /the plug of (node\d), .*answers again after \d+\.\d s, from a stand-in on (node\d)/s;
+  const [, dead, survivor] = story.exec(said) ?? [];
+  t.strictSame([dead, survivor].sort(), cluster.hosts);
+  t.equal(await cluster.kubectl(['get', 'pods', '-o=jsonpath={.items[*].spec.nodeName}']), dead);
+});
+
 t.test('up: the user of sudo can read the kubeconfig, and no other user can', async (t) => {
   const readAs = (id: number) =>
     runCommand('setpriv', [
