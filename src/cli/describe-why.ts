@@ -4,6 +4,7 @@
  */
 
 import type {
+  Down,
   Explanation,
   Overview,
   Problem,
@@ -24,23 +25,27 @@ export function describeExplanation({ severity, cause, evidence, remedies }: Exp
   ]);
 }
 
-/** Each problem with what it affects and its first remedy, then what could not be observed. */
+/**
+ * The applications that are down, then each problem with what it affects and its first remedy, then
+ * what could not be observed.
+ */
 export function describeProblems(
   {
+    down,
     problems,
     problemCount,
     unobserved,
-  }: Pick<Overview, 'problems' | 'problemCount' | 'unobserved'>,
+  }: Pick<Overview, 'down' | 'problems' | 'problemCount' | 'unobserved'>,
   { isFiltered }: { readonly isFiltered: boolean },
 ): string {
   const [summary, ...named] = unobserved ? unobservedLines(unobserved) : [];
-  if (problemCount === 0) {
+  if (problemCount === 0 && !down) {
     const verdict = unobserved?.missedCount ? 'Unknown: no fault is known' : 'No problems found';
     const scope = isFiltered ? ' among the objects that you may get' : '';
     return print([`${verdict}${scope}${summary ? `, but ${summary}` : '.'}`, ...named]);
   }
   const more = problemCount - problems.length;
-  const blocks = problems.map(problemLines);
+  const blocks = [...(down ? downBlocks(down) : []), ...problems.map(problemLines)];
   if (more > 0) blocks.push([`and ${more} more`]);
   if (summary) blocks.push([summary, ...named]);
   return blocks.map(print).join('\n\n');
@@ -57,6 +62,15 @@ export function describeAdvice({
 /** `2 objects could not be observed`. */
 export function countUnobserved(count: number): string {
   return `${count} ${count === 1 ? 'object' : 'objects'} could not be observed`;
+}
+
+function downBlocks({ count, applications }: Down): string[][] {
+  const more = count - applications.length;
+  const blocks = applications.map(({ cause, remedies }) => [
+    cause,
+    ...remedies.slice(0, 1).flatMap(remedyLines),
+  ]);
+  return more > 0 ? [...blocks, [`Further applications that are down: ${more}`]] : blocks;
 }
 
 function problemLines({ severity, cause, affected, affectedCount, remedies }: Problem): string[] {

@@ -126,8 +126,9 @@ async function namespaceOf(asking: Asking): Promise<string> {
 }
 
 async function listProblems(asking: Asking): Promise<void> {
-  const { problems, problemCount, unobserved, settingAdvice } = await askOverview(asking);
+  const { down, problems, problemCount, unobserved, settingAdvice } = await askOverview(asking);
   const answer = {
+    ...(down && { down }),
     problems,
     problemCount,
     ...(unobserved && { unobserved }),
@@ -136,7 +137,7 @@ async function listProblems(asking: Asking): Promise<void> {
   const found = describeProblems(answer, { isFiltered: asking.isRemote });
   const text = settingAdvice ? `${found}\n\n${describeAdvice(settingAdvice)}` : found;
   sayVerbatim(asking.output === 'json' ? toJson(answer) : text);
-  if (problemCount > 0 || unobserved?.missedCount) process.exitCode = 1;
+  if (down || problemCount > 0 || unobserved?.missedCount) process.exitCode = 1;
 }
 
 async function explain(word: string, name: string | undefined, asking: Asking): Promise<void> {

@@ -76,6 +76,16 @@ export type Problem = Omit<Explanation, 'evidence'> & {
   readonly outage?: ObjectRef;
 };
 
+/** A workload or a bare pod. Its cause says when a replacement will come, or why none will. */
+export type DownApplication = Pick<Explanation, 'subject' | 'reason' | 'cause' | 'remedies'>;
+
+/** The applications that have no ready pod while a node is lost or out of service. */
+export type Down = {
+  /** May exceed the length of `applications`. */
+  readonly count: number;
+  readonly applications: readonly DownApplication[];
+};
+
 /** The objects that may have a problem which the overview could not see. */
 export type Unobserved = {
   readonly count: number;
@@ -144,6 +154,8 @@ export type Overview = {
   /** Omitted if the cluster has no witnesses. */
   readonly witnesses?: readonly Witness[];
   readonly workloads: readonly WorkloadCount[];
+  /** Omitted if no application is down, and without a quorum, when nothing is replaced. */
+  readonly down?: Down;
   /** The most urgent first. */
   readonly problems: readonly Problem[];
   /** May exceed the length of `problems`. */

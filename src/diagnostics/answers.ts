@@ -41,6 +41,8 @@ export type AnswerComponents = MemberSources &
   TrafficSources & {
     readonly client: Client;
     readonly network: ConnectionSettings;
+    /** The settings that decide when the pods of a lost node are replaced. */
+    readonly replacement?: Pick<WhyContext, 'standIns' | 'defaultTolerationSeconds'>;
     readonly streamsFor: StreamsFor;
     readonly store: { revision(): number };
     readonly journal: Pick<Journal, 'read'>;
@@ -101,6 +103,7 @@ export function createAnswers(
           client,
           clusterId,
           networkPolicy: components.network.networkPolicy,
+          ...components.replacement,
           journal,
           mayRead,
           outputOf,
@@ -114,23 +117,18 @@ export function createAnswers(
   }
 
   async function survey(access: ReadAccess): Promise<Survey> {
-    const { problems, unobserved, proxyFaults } = await probeAndAsk(
-      access,
-      findProblems,
-      PACES.overview,
-    );
+    const { problems, ...found } = await probeAndAsk(access, findProblems, PACES.overview);
     const workloads = await runYielding(countWorkloads(client, access), clock);
     return {
       workloads,
       problems: problems.slice(0, PROBLEMS_MAX),
       problemCount: problems.length,
-      unobserved,
-      proxyFaults,
+      ...found,
     };
   }
 
   async function surveyForAlerts(access: ReadAccess): Promise<Survey> {
-    const findAll = (context: WhyContext) => findProblems(context, { foldsAlike: false });
+    const findAll = (context: WhyContext) => findProblems(context, { isForAlerts: true });
     const { problems, proxyFaults } = await probeAndAsk(access, findAll, PACES.alerts);
     return { workloads: [], problems, problemCount: problems.length, proxyFaults };
   }

@@ -8,7 +8,7 @@ import { listHref } from '../ui/routes.ts';
 import { Loaded } from '../ui/states.tsx';
 import { Cause } from './cause.tsx';
 import { Members } from './members.tsx';
-import { Problems } from './problems.tsx';
+import { DownApplications, Problems } from './problems.tsx';
 import { Remedies } from './remedies.tsx';
 import { Timeline } from './timeline.tsx';
 import './overview.css';
@@ -27,6 +27,7 @@ export function OverviewPage() {
     <Page title="Overview" subtitle={live.data && <Consensus overview={live.data} />}>
       <Loaded of={live}>
         {({
+          down,
           problems,
           problemCount,
           workloads,
@@ -39,6 +40,7 @@ export function OverviewPage() {
           unobserved,
         }) => (
           <>
+            {down && <DownApplications {...down} />}
             <Problems problems={problems} count={problemCount} unobserved={unobserved} />
             {[advice ?? [], settingAdvice ?? []].flat().map(({ cause, remedies }) => (
               <section key={cause} class="card why finding warning" aria-label="Advice">

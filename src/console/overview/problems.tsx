@@ -1,7 +1,7 @@
 /** The problems of the overview, the most urgent first. Each is one line that opens to its remedies. */
 
 import { useState } from 'preact/hooks';
-import type { Problem, Unobserved } from '../../contracts/diagnostics.ts';
+import type { Down, Problem, Unobserved } from '../../contracts/diagnostics.ts';
 import { Button } from '../ui/button.tsx';
 import { Icon } from '../ui/icon.tsx';
 import { ObjectLink } from '../ui/object-link.tsx';
@@ -46,6 +46,20 @@ export function Problems(props: {
         </div>
       )}
       {unobserved && <UnobservedObjects {...unobserved} />}
+    </section>
+  );
+}
+
+/** The applications that have no ready pod during the outage of a node. */
+export function DownApplications({ count, applications }: Down) {
+  const asProblem = { severity: 'critical', affected: [], affectedCount: 0 } as const;
+  return (
+    <section class="card stack" aria-label="Applications that are down">
+      <h2 aria-live="polite">
+        {count === 1 ? '1 application is' : `${count} applications are`} down
+      </h2>
+      <ol class="problems">{applications.map((one) => problemItem({ ...one, ...asProblem }))}</ol>
+      {count > applications.length && <p class="muted">and {count - applications.length} more</p>}
     </section>
   );
 }

@@ -94,6 +94,7 @@ export function composeOverview(state: ClusterState, survey: Survey, access: Rea
     term,
     members,
     workloads: survey.workloads,
+    ...(quorum && survey.down && { down: survey.down }),
     problems,
     ...(leader && access.mayRead(nodeRef(leader.node)) && { leader: leader.node }),
     problemCount: problems.length - survey.problems.length + survey.problemCount,

@@ -1,6 +1,6 @@
 /** Paces and shares the part of the overview that reads every object. */
 
-import type { Problem, Unobserved, WorkloadCount } from '../../contracts/diagnostics.ts';
+import type { Down, Problem, Unobserved, WorkloadCount } from '../../contracts/diagnostics.ts';
 import type { Clock, Timer } from '../../lib/clock.ts';
 import { runYielding } from '../../lib/event-loop/time-budget.ts';
 import type { ProxyFault } from '../outbound/observations.ts';
@@ -9,6 +9,7 @@ import { findShared, RecordedAccess } from './recorded-access.ts';
 
 export type Survey = {
   readonly workloads: readonly WorkloadCount[];
+  readonly down?: Down | undefined;
   readonly problems: readonly Problem[];
   readonly problemCount: number;
   readonly unobserved?: Unobserved | undefined;

@@ -8,7 +8,7 @@ import { messageOf } from '../../lib/errors.ts';
 import type { Steps } from '../../lib/event-loop/time-budget.ts';
 import { allKinds } from '../../resources/registry.ts';
 import type { KubeObject } from '../../resources/types.ts';
-import { diagnose, isFault } from './common/diagnosis.ts';
+import { diagnose, isFault, toLine } from './common/diagnosis.ts';
 import type { Diagnosis, WhyContext, World } from './common/explainer.ts';
 import { addWhyIndexes } from './common/lookups.ts';
 import { groupOf, identityOf, titleOf } from './common/refs.ts';
@@ -19,7 +19,6 @@ import { withProxyCause } from './proxy-cause.ts';
 /** Objects in one chain of causes: Ingress, Service, Pod, PersistentVolumeClaim, volume, Node. */
 const DEPTH_MAX = 6;
 const EVIDENCE_MAX = 40;
-const TEXT_LENGTH_MAX = 1_000;
 
 /** Undefined if the object does not exist or the user may not get it. */
 export function* explain(ref: ObjectRef, context: WhyContext): Steps<Explanation | undefined> {
@@ -103,10 +102,4 @@ function clientKindOf(ref: ObjectRef, { client }: WhyContext): KindName | undefi
     if (spec?.group === group && spec.names.kind === ref.kind) return kindNamed(key.name);
   }
   return undefined;
-}
-
-/** Messages come from users and their programs, in any length and with line breaks. */
-function toLine(text: string): string {
-  const cut = text.length > TEXT_LENGTH_MAX ? `${text.slice(0, TEXT_LENGTH_MAX)}...` : text;
-  return cut.replace(/\s*[\n\r]\s*/g, ' ').trimEnd();
 }

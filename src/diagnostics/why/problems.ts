@@ -1,13 +1,20 @@
 /** Finds all that is wrong now, one problem for each root cause. */
 
 import { kindNamed } from '../../client/kind-named.ts';
-import type { ObjectRef, Problem, Severity, Unobserved } from '../../contracts/diagnostics.ts';
+import type {
+  Down,
+  ObjectRef,
+  Problem,
+  Severity,
+  Unobserved,
+} from '../../contracts/diagnostics.ts';
 import type { Steps } from '../../lib/event-loop/time-budget.ts';
 import type { KubeObject } from '../../resources/types.ts';
 import type { ProxyFault } from '../outbound/observations.ts';
 import { isFault } from './common/diagnosis.ts';
 import type { Diagnosis, WhyContext, World } from './common/explainer.ts';
-import { identityOf, refOf } from './common/refs.ts';
+import { groupOf, identityOf, refOf } from './common/refs.ts';
+import { findDown } from './down.ts';
 import { createWorld } from './explain.ts';
 import { explainerOf, SERVING_KINDS } from './explainers.ts';
 import { openCondition, outdatedStatus } from './generic.ts';
@@ -17,6 +24,7 @@ import { ALL_NODES } from './proxy-cause.ts';
 import { addUnobserved, PROBE_MISSED } from './unobserved.ts';
 
 type Found = {
+  readonly down: Down | undefined;
   readonly problems: Problem[];
   readonly unobserved: Unobserved | undefined;
   /** The faults name nodes, so they are undefined for a user who may not get nodes. */
@@ -48,8 +56,9 @@ const URGENCY: readonly Severity[] = ['critical', 'error', 'warning'];
 /**
  * The problems of the objects that the user may get: the most severe first, and among equals the
  * outages, then in the order of the explainers. A cause is as severe as its worst effect.
+ * With `isForAlerts` no problems are folded into one, and `down` is left out.
  */
-export function* findProblems(context: WhyContext, { foldsAlike = true } = {}): Steps<Found> {
+export function* findProblems(context: WhyContext, { isForAlerts = false } = {}): Steps<Found> {
   const world = createWorld(context);
   const definitions = world.client.definitionOutlines().keys();
   const kinds = new Set([...world.explainers.keys(), ...definitions.map(({ name }) => name)]);
@@ -69,14 +78,15 @@ export function* findProblems(context: WhyContext, { foldsAlike = true } = {}): 
     }
   }
   const all = [...groups.values()];
-  const problems = (foldsAlike ? foldAlike(all) : all)
+  const problems = (isForAlerts ? all : foldAlike(all))
     .sort(byUrgency)
     .map(({ culprit: subject, lead: { reason, cause, remedies }, ...group }) => {
       return { subject, reason, cause, remedies, ...group };
     });
   const faults = world.proxies?.faults ?? [];
   const proxyFaults = faults.length > 0 && world.mayRead(ALL_NODES) ? faults : undefined;
-  return { problems, unobserved, proxyFaults };
+  const down = isForAlerts ? undefined : yield* findDown(world);
+  return { down, problems, unobserved, proxyFaults };
 }
 
 function asUnobserved(diagnosis: Diagnosis): Diagnosis | undefined {
@@ -155,6 +165,15 @@ function addToGroup(groups: Map<string, Group>, diagnosis: Diagnosis, world: Wor
   const hides = (own: Diagnosis, other: Diagnosis) =>
     own.severity === 'warning' && other.severity !== 'warning' && own.reason !== other.reason;
   if (isOwn ? !hides(diagnosis, group.lead) : hides(group.lead, diagnosis)) group.lead = diagnosis;
-  if (!isOwn && ++group.affectedCount <= AFFECTED_MAX) group.affected.push(subject);
+  if (!isOwn) addAffected(group, subject);
   return group;
+}
+
+/** Workloads come first, since users know their applications by them. */
+function addAffected(group: Group, subject: ObjectRef): void {
+  const { affected } = group;
+  const isWorkload = (ref: ObjectRef) => ['apps', 'batch'].includes(groupOf(ref));
+  affected.splice(isWorkload(subject) ? affected.filter(isWorkload).length : Infinity, 0, subject);
+  affected.splice(AFFECTED_MAX);
+  group.affectedCount++;
 }

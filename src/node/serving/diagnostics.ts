@@ -65,6 +65,10 @@ export function startNodeDiagnostics(
       servers: () => apiServers({ store, companyCertificate }, config.apiPort),
       runtime,
       network: { networkPolicy: config.networkPolicy, ...cidrsOf(cluster) },
+      replacement: {
+        standIns: config.standIns === 'on',
+        defaultTolerationSeconds: config.defaultTolerationSeconds,
+      },
     },
     { nodeName: config.nodeName, directory: paths.pods },
   );

@@ -3,12 +3,13 @@
 import { blockingBudgets, podsToDrain } from '../../../../agents/cluster/common/drain.ts';
 import { isHostUp, NODE_SHUTTING_DOWN } from '../../../../agents/common/host-state.ts';
 import { isCordonedForReboot, rebootNoteOf } from '../../../../agents/common/node-maintenance.ts';
-import { TAINT_UNINITIALIZED } from '../../../../agents/common/taints.ts';
+import { TAINT_OUT_OF_SERVICE, TAINT_UNINITIALIZED } from '../../../../agents/common/taints.ts';
 import { isUndialable } from '../../../../agents/common/undialable.ts';
 import { networkFaultOf } from '../../../../agents/node/common/node-faults.ts';
 import { refusedRulesOf } from '../../../../agents/node/common/rules-condition.ts';
 import { HOUSEKEEPING_FAULTS } from '../../../../agents/node/common/standing-condition.ts';
 import { keyOf } from '../../../client/keys.ts';
+import type { Remedy } from '../../../contracts/diagnostics.ts';
 import { findCondition, isConditionTrue } from '../../../resources/common/conditions.ts';
 import type { Node } from '../../../resources/generated/kinds.ts';
 import { kubectl, shell } from '../common/commands.ts';
@@ -79,6 +80,14 @@ export const nodeExplainer: Explainer<Node> = {
 /** True if the node's pods and those of other nodes do not reach each other, by its own fault. */
 export function lacksPodNetwork(node: Node | undefined): boolean {
   return networkFaultOf(node)?.status === 'True';
+}
+
+/** The remedy that lets the pods of a lost node be replaced although they must not run twice. */
+export function confirmOff(node: Node): Remedy {
+  return {
+    text: 'Only if the machine is surely off, release its StatefulSet pods and volumes',
+    command: kubectl('taint', refOf(node), `${TAINT_OUT_OF_SERVICE}=nodeshutdown:NoExecute`),
+  };
 }
 
 function evaluate(node: Node, world: World): Finding {
@@ -259,14 +268,7 @@ function hostDown(node: Node): Finding {
     cause: `Node ${name} is down or cut off: it sends no heartbeat, and its host does not answer${behindNat}`,
     remedies: [
       { text: 'Start the machine or repair its network; it rejoins by itself' },
-      {
-        text: 'Only if the machine is surely off, release its StatefulSet pods and volumes',
-        command: kubectl(
-          'taint',
-          refOf(node),
-          'node.kubernetes.io/out-of-service=nodeshutdown:NoExecute',
-        ),
-      },
+      confirmOff(node),
     ],
   };
 }

@@ -30,6 +30,7 @@ export type Condition = {
 /** Time that controllers get for their work before its absence counts as a problem. */
 export const PATIENCE_MS = 60_000;
 const CONDITIONS_MAX = 16;
+const TEXT_LENGTH_MAX = 1_000;
 
 /** The diagnosis of `object`. */
 export function diagnose(object: KubeObject, finding: Finding): Diagnosis {
@@ -113,4 +114,10 @@ export function conditionsIn(status: unknown): Condition[] {
 /** A condition's reason, if it is one CamelCase word. */
 export function reasonOf({ reason = '' }: Condition): string {
   return /^[A-Z][A-Za-z0-9]{0,63}$/.test(reason) ? reason : 'BadCondition';
+}
+
+/** Messages come from users and their programs, in any length and with line breaks. */
+export function toLine(text: string): string {
+  const cut = text.length > TEXT_LENGTH_MAX ? `${text.slice(0, TEXT_LENGTH_MAX)}...` : text;
+  return cut.replace(/\s*[\n\r]\s*/g, ' ').trimEnd();
 }

@@ -25,6 +25,10 @@ export type World = {
   readonly nowMs: number;
   /** The answering node's `--network-policy`. Default true. */
   readonly networkPolicy?: boolean;
+  /** The answering node's `--stand-ins`. Default true. */
+  readonly standIns?: boolean;
+  /** The answering node's `--default-toleration-seconds`. Default 300. */
+  readonly defaultTolerationSeconds?: number;
   /** The cluster's id. A restore or recovery changes it. */
   readonly clusterId: string;
   /** False if the user may not get the object, whose content must then stay out of the answer. */

@@ -9,6 +9,7 @@ import { collect } from '../../../lib/event-loop/time-budget.ts';
 import type { KubeObject } from '../../../resources/types.ts';
 import type { WhyContext, World } from './explainer.ts';
 import { refOf, refTo } from './refs.ts';
+import { addStandInIndex } from './stand-ins.ts';
 
 type Event = KindMap['Event'];
 
@@ -21,6 +22,7 @@ export function addWhyIndexes(client: WhyContext['client']): void {
   client.informer('Event').addIndex(EVENT_INDEX, involvedObject);
   addLabelIndex(client.informer('Pod'));
   addNodeIndex(client.informer('Pod'));
+  addStandInIndex(client);
   addVolumeIndexes(client);
 }
 

@@ -10,7 +10,7 @@ import { isClosed } from '../../../../agents/common/node-health.ts';
 import { controllerOf } from '../../../../agents/common/owners.ts';
 import type { Evidence } from '../../../contracts/diagnostics.ts';
 import type { Steps } from '../../../lib/event-loop/time-budget.ts';
-import { isConditionTrue } from '../../../resources/common/conditions.ts';
+import { findCondition, isConditionTrue } from '../../../resources/common/conditions.ts';
 import { claimsOf } from '../../../resources/common/protection.ts';
 import type { Pod } from '../../../resources/generated/kinds.ts';
 import { isOfCopies } from '../cluster/copies.ts';
@@ -25,9 +25,11 @@ import {
 } from '../common/diagnosis.ts';
 import type { Explainer, World } from '../common/explainer.ts';
 import { warningsOf } from '../common/lookups.ts';
-import { refTo } from '../common/refs.ts';
+import { refOf, refTo } from '../common/refs.ts';
+import { awayNodeOf, originalOf, standInOf } from '../common/stand-ins.ts';
 import { explainEnd, explainTermination } from './ending.ts';
 import { explainExit, hasRestartedLately } from './exits.ts';
+import { outlookOf } from './outlook.ts';
 import { explainPlacement } from './placement.ts';
 import { containerCases, type PodCase, podCase } from './pod-case.ts';
 import { explainReadiness } from './readiness.ts';
@@ -63,7 +65,7 @@ export const podExplainer: Explainer<Pod> = {
   *explain(pod, world) {
     const of = podCase(pod, world);
     const found = yield* findCause(of);
-    const finding = (yield* explainTypo(of, found)) ?? found;
+    const finding = yield* withReplacement(of, (yield* explainTypo(of, found)) ?? found);
     const copies = isOfCopies(finding) ? [] : yield* describeCopies(of);
     const facts = [...copies, ...(finding.evidence ?? [])];
     if (finding.severity === 'ok') return diagnose(pod, { ...finding, evidence: facts });
@@ -109,6 +111,34 @@ function* findCause(of: PodCase): Steps<Finding> {
   const cause = `${of.title} was ready when node ${pod.spec.nodeName} last reported on it, and nobody probes it now`;
   return unknown('NodeSilent', cause);
 }
+
+/** Adds what becomes of a pod whose node is away, and how a stand-in and its original are related. */
+function* withReplacement({ pod, world }: PodCase, finding: Finding): Steps<Finding> {
+  const node = isFault(finding) && !isPodFinished(pod) && awayNodeOf(pod, world);
+  if (node) {
+    const { reason, text, inMs, remedies = [] } = yield* outlookOf(pod, node, world);
+    // Controllers copy causes into conditions, where a countdown would cause a write each second.
+    const when = inMs === undefined ? '' : ` at ${timeOfDay(world.nowMs + inMs)}`;
+    const rest = (finding.remedies ?? []).filter(
+      ({ command }) => !command || !remedies.some((one) => one.command === command),
+    );
+    return {
+      ...finding,
+      ...(reason === 'ServedByStandIn' && { severity: 'warning' }),
+      cause: `${finding.cause}; ${text}${when}`,
+      remedies: [...remedies, ...rest],
+    };
+  }
+  const [original, standIn] = [originalOf(pod, world), standInOf(pod, world)];
+  const other = original ?? standIn;
+  if (!other || !world.mayRead(refOf(other))) return finding;
+  const text = `${original ? 'it stands in for' : 'its stand-in is'} pod ${other.metadata.name}`;
+  return finding.reason === 'Running'
+    ? { ...finding, cause: `${finding.cause}; ${text}` }
+    : { ...finding, evidence: [{ text, object: refOf(other) }, ...(finding.evidence ?? [])] };
+}
+
+const timeOfDay = (ms: number): string => `${new Date(ms).toISOString().slice(11, 19)} UTC`;
 
 /** The state of each of the pod's replicated volumes, and the faults of its other claims. */
 function* describeCopies({ pod, world }: PodCase): Steps<Evidence[]> {
@@ -161,8 +191,9 @@ function* explainNode(of: PodCase): Steps<Finding | undefined> {
     const remedies = [{ text: 'Correct or remove spec.nodeName', command: 'kubectl get nodes' }];
     return { severity: 'error', reason: 'NodeNotFound', cause, remedies };
   }
-  // Even a user who may not get nodes can learn this from the pod's own NodeNotReady Event.
-  if (!root && !of.events.some(({ reason }) => reason === 'NodeNotReady')) return undefined;
+  // Even a user who may not get nodes can learn this from the pod's condition or Event.
+  const signs = [findCondition(pod, 'Ready'), ...of.events];
+  if (!root && !signs.some((sign) => sign?.reason === 'NodeNotReady')) return undefined;
   const cause = `${title} is on node ${name}, which is not ready`;
   return { severity: 'error', reason: 'NodeNotReady', cause, culprit: ref };
 }

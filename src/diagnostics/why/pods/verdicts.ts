@@ -12,6 +12,7 @@ import {
   storageView,
 } from '../../../../agents/cluster/scheduler/volume-binder.ts';
 import { controllerOf } from '../../../../agents/common/owners.ts';
+import { isAway, originalNameOf } from '../../../../agents/common/stand-ins.ts';
 import { TAINT_UNSCHEDULABLE } from '../../../../agents/common/taints.ts';
 import { endsStep, type Steps } from '../../../lib/event-loop/time-budget.ts';
 import type { World } from '../common/explainer.ts';
@@ -28,6 +29,8 @@ export type Verdict = { readonly node: NodeInfo; readonly refusals: readonly Ref
  */
 const INTENT = new Set(['NodeAffinity', 'VolumeBinding']);
 const INTENT_WEIGHT = 100;
+/** A stand-in exists because a node is away, so its obstacle is to be found on the other nodes. */
+const AWAY_WEIGHT = 50;
 
 /** Caches verdicts within one question, since the replicas of a workload all get the same ones. */
 const knownVerdicts = oncePerWorld(() => new Map<string, readonly Verdict[]>());
@@ -36,7 +39,7 @@ const knownVerdicts = oncePerWorld(() => new Map<string, readonly Verdict[]>());
 export function* evaluateNodes(info: PodInfo, world: World): Steps<readonly Verdict[]> {
   const owner = controllerOf(info.pod);
   const isReplica = /^(Replica|Job)/.test(owner?.kind ?? '') && info.claims.length === 0;
-  const key = isReplica && owner ? owner.uid : info.uid;
+  const key = isReplica && owner ? `${owner.uid} ${isStandIn(info)}` : info.uid;
   const known = knownVerdicts(world);
   const verdicts = known.get(key) ?? (yield* runFilters(info, world));
   // Keep only the last result. Replicas are explained one after another, and a result is large: it
@@ -66,7 +69,10 @@ function* runFilters(info: PodInfo, world: World): Steps<readonly Verdict[]> {
     namespaceLabels: (name) => client.informer('Namespace').get({ name })?.metadata.labels ?? {},
     storage: storageOf(world),
   };
-  const verdicts = nodes.map((node) => ({ node, refusals: [] as Refusal[], distance: 0 }));
+  const verdicts = nodes.map((node) => {
+    const distance = isStandIn(info) && isAway(node.node) ? AWAY_WEIGHT : 0;
+    return { node, refusals: [] as Refusal[], distance };
+  });
   for (const { name: filter, begin } of FILTERS) {
     const refusalsOf = begin(info, cluster);
     yield;
@@ -83,3 +89,5 @@ function* runFilters(info: PodInfo, world: World): Steps<readonly Verdict[]> {
   }
   return verdicts.sort((a, b) => a.distance - b.distance);
 }
+
+const isStandIn = ({ pod }: PodInfo): boolean => originalNameOf(pod) !== undefined;

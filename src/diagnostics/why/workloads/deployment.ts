@@ -17,6 +17,7 @@ import {
   explainPods,
   ownedOf,
   progressOf,
+  replicasOf,
   unreplacedRejections,
 } from './workload.ts';
 
@@ -41,11 +42,11 @@ function* findCause(deployment: Deployment, world: World): Steps<Finding> {
   const current = findCurrent(deployment, replicaSets);
   const old = replicaSets.filter((one) => one !== current);
   // The pods of the new template come first: only a limited number is examined.
-  let pods: Pod[] = current ? yield* ownedOf(world, 'Pod', current) : [];
+  let pods: Pod[] = current ? yield* replicasOf(current, world) : [];
   const rejected = unreplacedRejections(pods, current?.spec.replicas ?? 0);
   const earlier: Revision[] = [];
   for (const one of old) {
-    const own = yield* ownedOf(world, 'Pod', one);
+    const own = yield* replicasOf(one, world);
     earlier.push({ number: revisionOf(one), pods: own, podPrefix: `${one.metadata.name}-` });
     pods = pods.concat(own);
   }

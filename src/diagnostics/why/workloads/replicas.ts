@@ -22,6 +22,7 @@ import {
   explainPods,
   ownedOf,
   progressOf,
+  replicasOf,
   unreplacedRejections,
   type Workload,
 } from './workload.ts';
@@ -70,7 +71,7 @@ function lacksReplicas({ spec, status }: Replicated): boolean {
 
 function* workloadOf(object: Replicated, world: World): Steps<Workload> {
   const { replicas: wanted = 1, template } = object.spec;
-  const pods = yield* ownedOf(world, 'Pod', object);
+  const pods = yield* replicasOf(object, world);
   const rejected = unreplacedRejections(pods, wanted);
   const ready = object.status?.readyReplicas ?? 0;
   return { object, spec: template?.spec, pods, rejected, wanted, ready };

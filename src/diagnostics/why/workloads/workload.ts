@@ -1,7 +1,7 @@
 /** The part of an explanation that all workloads share: their pods cannot be created, or fail. */
 
 import { addOwnerIndex, ownedBy } from '../../../../agents/cluster/common/owner-index.ts';
-import { isPodActive } from '../../../../agents/cluster/common/pods.ts';
+import { isPodActive, isPodReady } from '../../../../agents/cluster/common/pods.ts';
 import { isPodRejected } from '../../../../agents/common/rejected-pods.ts';
 import { collect, endsStep, type Steps } from '../../../lib/event-loop/time-budget.ts';
 import type { KindMap, Pod, PodSpec } from '../../../resources/generated/kinds.ts';
@@ -20,6 +20,7 @@ import type { Diagnosis, World } from '../common/explainer.ts';
 import { eventsOf, mayReadAll } from '../common/lookups.ts';
 import { countOf, refOf, titleOf } from '../common/refs.ts';
 import { sourceOf } from '../common/source.ts';
+import { oneForEachReplica, originalOf } from '../common/stand-ins.ts';
 import { isPodTroubled, isUnobserved } from '../pods/pod.ts';
 import { REJECTED_BY_NODE } from '../pods/rejection.ts';
 import { explainRefusal } from './creation.ts';
@@ -52,6 +53,11 @@ export function ownedOf<K extends 'Pod' | 'ReplicaSet' | 'Job' | 'ControllerRevi
   const informer = world.client.informer(kind);
   addOwnerIndex(informer);
   return collect(ownedBy(informer, owner));
+}
+
+/** The pods of `owner`, in which an original and its stand-ins count as one. */
+export function* replicasOf(owner: KubeObject, world: World): Steps<Pod[]> {
+  return oneForEachReplica(yield* ownedOf(world, 'Pod', owner), world);
 }
 
 /** The newest rejected pods, one for each that is missing of `wanted`. */
@@ -143,7 +149,9 @@ export function* progressOf(workload: Workload, world: World): Steps<Finding> {
   const { object, pods, wanted, ready } = workload;
   const title = titleOf(object);
   if (wanted === 0) return fine('ScaledToZero', `${title} is scaled to 0 replicas`);
-  const cause = `${title} has ${ready} of ${countOf(wanted, 'pod')} ready`;
+  const standIns = yield* collect(pods, (pod) => isPodReady(pod) && !!originalOf(pod, world));
+  const among = standIns.length > 0 ? `, with ${countOf(standIns.length, 'stand-in')}` : '';
+  const cause = `${title} has ${ready} of ${countOf(wanted, 'pod')} ready${among}`;
   if (ready < wanted) return fine('Progressing', `${cause}, and no failure is known of the others`);
   const { length } = yield* collect(pods, (pod) => isPodActive(pod) && isUnobserved(pod, world));
   if (length === 0) return fine('Ready', cause);
