@@ -229,6 +229,25 @@ t.test('core: a Job runs to its end', async (t) => {
   t.strictSame(await podsOf('job-name=sum'), []);
 });
 
+t.test('core: a pod stands in for that of a dead follower, until it returns', async (t) => {
+  const before = await readyPods('app=web', REPLICAS);
+  host = await cluster.leader();
+  const dead = hosts.findLast((one) => one !== host) ?? '';
+  await cluster.kill(dead, true);
+  const serving = await waitFor('as many ready pods on the other hosts', async () => {
+    const pods = (await podsOf('app=web')).filter(({ spec }) => spec.nodeName !== dead);
+    return pods.length === REPLICAS && pods.every(isPodReady) && pods;
+  });
+  await served(t, serving, [host]);
+  await comesBack(t, dead);
+  await readyPods('app=client', hosts.length);
+  t.strictSame(
+    namesOf(await readyPods('app=web', REPLICAS)),
+    namesOf(before),
+    'the first pods stay',
+  );
+});
+
 t.test('core: the leader is killed in a rollout, and no container notices', async (t) => {
   const old = await podsOf('app=web');
   const before = await containers(hosts);
@@ -269,24 +288,6 @@ t.test('core: the leader loses its power in a rollout, which the others finish',
     t.equal(containersOn(now, node), containersOn(clients, node), `no restart on ${node}`);
   }
   await served(t, pods, hosts);
-});
-
-t.test('core: a pod stands in for that of a host without power, until it returns', async (t) => {
-  const before = await readyPods('app=web', REPLICAS);
-  const dead = before[0]?.spec.nodeName ?? '';
-  host = hosts.find((one) => one !== dead) ?? '';
-  await cluster.kill(dead, true);
-  const serving = await waitFor('as many ready pods on the other hosts', async () => {
-    const pods = (await podsOf('app=web')).filter(({ spec }) => spec.nodeName !== dead);
-    return pods.length === REPLICAS && pods.every(isPodReady) && pods;
-  });
-  await served(t, serving, [host]);
-  await comesBack(t, dead);
-  t.strictSame(
-    namesOf(await readyPods('app=web', REPLICAS)),
-    namesOf(before),
-    'the first pods stay',
-  );
 });
 
 t.test('core: what is deleted leaves no object, container, volume or rule', async (t) => {
