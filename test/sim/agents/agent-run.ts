@@ -106,6 +106,7 @@ class ClusterRun {
       founding: this.#founding,
       holds: (node, index, term) => hosts.get(node)?.disk.durable.holds(index, term) === true,
       skipped: new Set(options.skip),
+      tolerationSeconds: swarm.tolerationSeconds,
     });
     this.#network = new SimNetwork(world, random.fork(), swarm.network);
     this.#connections = new Connections(world, random.fork(), this.#network, swarm.network);
@@ -137,6 +138,7 @@ class ClusterRun {
     for (const host of this.#hosts.values()) host.start();
     this.#users.createDatabase('db-1');
     if (outage !== undefined) this.#users.createDatabase(LEASED);
+    this.#users.createDeployments();
     this.#users.start();
     this.#endContainers();
     this.nemesis.start();
@@ -163,6 +165,7 @@ class ClusterRun {
       network: this.#network,
       hosts: this.#hosts,
       nodes: this.#nodes,
+      machines: this.#machines,
     };
     await runOutage(components, outage);
   }
@@ -312,7 +315,20 @@ class ClusterRun {
     const world = this.#world;
     const machine = this.#machines.get(id);
     if (machine === undefined) throw new Error(`there is no machine ${id}`);
-    const node = new SimNode({ world, random, process, machine, doors: this.#doors });
+    machine.answersProbes = true;
+    const network = this.#network;
+    const node = new SimNode({
+      world,
+      random,
+      process,
+      machine,
+      doors: this.#doors,
+      tolerationSeconds: this.#options.tolerationSeconds,
+      hostAnswers: (other) =>
+        this.#machines.get(other)?.answersProbes === true &&
+        !network.isCut(id, other) &&
+        !network.isCut(other, id),
+    });
     this.#nodes.set(id, node);
     process.onEnd(() => {
       if (this.#nodes.get(id) === node) this.#nodes.delete(id);

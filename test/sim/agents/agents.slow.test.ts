@@ -24,6 +24,8 @@ const EXPECTED = [
   'pods written',
   'container started',
   'StatefulSet container started',
+  'container with a volume started',
+  'stand-in created',
   'rulesets compared',
   'user create Deployment done',
 ];

@@ -1,6 +1,7 @@
 /** Laws that are checked at every committed write, and whenever a container starts. */
 
 import type { Node, Pod, ReplicaSet } from '../../../agents/common/kinds.ts';
+import { originalNameOf } from '../../../agents/common/stand-ins.ts';
 import type { NodeId } from '../../../raft/types.ts';
 import { leaseOf } from '../../../src/resources/core/pod/fencing-lease.ts';
 import type { Transaction } from '../../../src/store/types.ts';
@@ -8,7 +9,7 @@ import type { AppliedStep } from '../checkers/applied.ts';
 import { Checkers, type CheckersComponents } from '../checkers/checkers.ts';
 import type { Observed } from '../checkers/observed.ts';
 import type { World } from '../world/world.ts';
-import { TOLERATION_SECONDS } from './node.ts';
+import { StandInLaws } from './stand-in-laws.ts';
 import { CLOCK_ERROR_MS } from './swarm.ts';
 import { type Change, ClusterView, controllerUid, isLive, isMember } from './view.ts';
 
@@ -19,11 +20,8 @@ type Facts = Readonly<Record<string, unknown>>;
 const FENCE = 'cluster-agents';
 /** Resources that only controllers write, except for deletions. */
 const OF_AGENTS_ALONE = new Set(['endpoints', 'endpointslices']);
-/**
- * Minimum time before a pod is evicted from an unreachable node: its toleration, minus the
- * differences of clocks and the resolution of seconds.
- */
-const PATIENCE_MS = TOLERATION_SECONDS * 1_000 - 2 * CLOCK_ERROR_MS - 1_200;
+/** A toleration may end this much early, by the differences of clocks and the resolution of seconds. */
+const EARLY_MS = 2 * CLOCK_ERROR_MS + 1_200;
 /** An earlier spec.replicas counts as being reconciled for this long. */
 const ORDER_MS = 10_000;
 
@@ -42,11 +40,19 @@ export class ClusterLaws extends Checkers {
   readonly #givenUpMs = new Map<string, number>();
   /** Since when the fencing lease of a pod has been revoked, by uid. */
   readonly #revokedMs = new Map<string, number>();
+  readonly #standIns: StandInLaws;
+  readonly #patienceMs: number;
   #seen: number;
 
-  constructor(components: CheckersComponents) {
+  constructor(components: CheckersComponents & { readonly tolerationSeconds: number }) {
     super(components);
     this.#world = components.world;
+    this.#patienceMs = components.tolerationSeconds * 1_000 - EARLY_MS;
+    this.#standIns = new StandInLaws({
+      world: components.world,
+      view: this.view,
+      fail: (checker, law, facts) => this.fail(checker, law, facts),
+    });
     this.#seen = components.founding.index;
   }
 
@@ -74,8 +80,10 @@ export class ClusterLaws extends Checkers {
     }
   }
 
-  /** A container of the pod starts on `node`. `running`: the uids of all pods with running containers, on any node. */
-  startsContainer(node: NodeId, podUid: string, running: Iterable<string>): void {
+  /** A container of the pod starts on `node`. `runningPods`: the uids of all pods with running containers, on any node. */
+  startsContainer(node: NodeId, podUid: string, runningPods: Iterable<string>): void {
+    const running = [...runningPods];
+    this.#standIns.startsContainer(podUid, running, this.bound);
     const member = this.#members.get(podUid);
     if (member !== undefined) {
       this.#world.count('StatefulSet container started');
@@ -121,6 +129,7 @@ export class ClusterLaws extends Checkers {
         facts,
       );
     }
+    this.#standIns.committed(change, fence !== undefined);
     if (after === undefined) {
       if (plural === 'pods' && fence !== undefined) this.#removed(change.before as Pod, facts);
       return;
@@ -169,8 +178,8 @@ export class ClusterLaws extends Checkers {
     if (sinceMs === undefined || metadata.deletionTimestamp !== undefined) return;
     this.#world.count('pod evicted by force');
     const waitedMs = this.#world.nowMs - sinceMs;
-    if (waitedMs >= PATIENCE_MS || this.#hasLeaseRunOut(pod)) return;
-    const more = { ...facts, node: spec.nodeName, waitedMs, patienceMs: PATIENCE_MS };
+    if (waitedMs >= this.#patienceMs || this.#hasLeaseRunOut(pod)) return;
+    const more = { ...facts, node: spec.nodeName, waitedMs, patienceMs: this.#patienceMs };
     this.fail('patience', 'a pod is evicted when its toleration has run out, not before', more);
   }
 
@@ -191,7 +200,10 @@ export class ClusterLaws extends Checkers {
     while ((orders[1]?.atMs ?? nowMs) < nowMs - ORDER_MS) orders.shift();
     const most = Math.max(...orders.map(({ replicas }) => replicas));
     const mine = this.view.list('pods').filter((one) => controllerUid(one) === owner);
-    const live = mine.filter(isLive).length;
+    // A pod and its stand-in are one replica. stand-in-laws.ts judges the creation of a stand-in.
+    if (originalNameOf(pod) !== undefined) return;
+    const names = new Set(mine.filter(isLive).map(({ metadata }) => metadata.name));
+    const live = mine.filter((one) => isLive(one) && !names.has(originalNameOf(one) ?? '')).length;
     if (live <= most) return;
     const more = { ...facts, owner, live, most };
     this.fail('replicas', 'a ReplicaSet has no more live pods than it was told to have', more);

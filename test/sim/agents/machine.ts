@@ -38,6 +38,8 @@ export class Machine {
   readonly containers = new Map<string, SimContainer>();
   readonly watchdogs: MemoryWatchdogs | undefined;
   nftables: MemoryNftables;
+  /** False without power, and behind a firewall that drops the leader's probes. */
+  answersProbes = true;
   readonly #components: MachineComponents;
 
   constructor(node: string, components: MachineComponents) {
@@ -63,6 +65,7 @@ export class Machine {
 
   /** Reboots the machine: all containers end, and rules are lost, as they are in memory only. */
   powerFails(): void {
+    this.answersProbes = false;
     this.runtime.crashAll();
     this.watchdogs?.reboot();
     this.nftables = new this.#components.doors.MemoryNftables();

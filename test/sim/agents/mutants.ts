@@ -18,6 +18,16 @@ const fencing = (name: string, outage: Partial<Outage>, change: Change): Mutant 
   adjustCluster: withOutage(outage),
   skip: ['patience', 'quiescence'],
 });
+/** The toleration outlasts the outage, and only the laws of stand-ins count as detection. */
+const standIns = (
+  name: string,
+  outage: Partial<Outage>,
+  ...changes: readonly Change[]
+): Mutant => ({
+  ...agent(`stand-ins: ${name}`, ...changes),
+  adjustCluster: withOutage(outage, 40),
+  skip: ['patience', 'quiescence'],
+});
 const KEEPER = 'node/pods/fencing/lease-keeper.ts';
 const REVOCATIONS = 'cluster/node-lifecycle/revocations.ts';
 
@@ -92,6 +102,31 @@ export const clusterMutants: readonly Mutant[] = [
     'node/pods/fencing/fenced-runtime.ts',
     "keeper.mayRun(labels[LABEL.podUid] ?? '')",
     'true',
+  ]),
+  standIns(
+    'they start while only the process is down',
+    { kind: 'kill' },
+    ['common/stand-ins.ts', 'return !isHostUp(node) &&', 'return !isNodeReady(node) &&'],
+    [
+      'cluster/replicaset/decide-place.ts',
+      'isHostUp(nodeOf(pod) ?? {})',
+      '!isAway(nodeOf(pod) ?? { spec: {} })',
+    ],
+  ),
+  standIns('they start while most nodes are lost', { kind: 'most silent' }, [
+    'common/stand-ins.ts',
+    'return 2 * nodes',
+    'return 0 * nodes',
+  ]),
+  standIns('one ends before its original is ready', { kind: 'reboot' }, [
+    'cluster/replicaset/decide-place.ts',
+    'if (availableInMs(first) === 0) {',
+    'if (first) {',
+  ]),
+  standIns('a pod with a single-node volume gets one', { kind: 'partition' }, [
+    'common/single-writer.ts',
+    "return modes.some((mode) => mode.startsWith('ReadWriteOnce'))",
+    'return false',
   ]),
   agent('EndpointSlices report every pod as ready', [
     'cluster/endpoint-slices/decide-endpoint-slices.ts',

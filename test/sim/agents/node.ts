@@ -27,9 +27,11 @@ export type NodeComponents = {
   readonly doors: AgentDoors;
   readonly machine: Machine;
   readonly process: Process;
+  readonly tolerationSeconds: number;
+  /** True if the kernel of that node's machine would answer this one. */
+  readonly hostAnswers: (node: string) => boolean;
 };
 
-export const TOLERATION_SECONDS = 5;
 const CLUSTER_CIDR = '10.244.0.0/16';
 /** Few addresses, so that allocations without a check collide. */
 const SERVICE_CIDR = '10.96.0.0/28';
@@ -62,7 +64,7 @@ export class SimNode {
     const common = { ...this.#shared, store: services.store, kinds: doors.allKinds };
     const verbs = doors.createVerbs(common, {
       serviceCidrs: [SERVICE_CIDR],
-      evictionTolerationSeconds: TOLERATION_SECONDS,
+      evictionTolerationSeconds: components.tolerationSeconds,
     });
     const groups = ['system:skein', 'system:authenticated'];
     const permissions = doors.createPermissions(services.store, ['Node', 'RBAC']);
@@ -76,7 +78,7 @@ export class SimNode {
 
   /** Starts everything, in a node's order. Rejects if a part fails to start. */
   async start(): Promise<void> {
-    const { doors, process, machine } = this.#components;
+    const { doors, process, machine, tolerationSeconds, hostAnswers } = this.#components;
     const { clock, random, logger } = this.#shared;
     const mesh = process.mesh;
     const actors = doors.createActorSystem({ clock, random, logger, remote: mesh });
@@ -101,7 +103,12 @@ export class SimNode {
         authority: fixedAuthority('none'),
         kubernetesService: { serviceIp: '10.96.0.1', apiPort: 6443 },
         nodeIpam: { clusterCidrs: [CLUSTER_CIDR] },
-        nodeLifecycle: { defaultTolerationSeconds: TOLERATION_SECONDS, liveness },
+        nodeLifecycle: {
+          defaultTolerationSeconds: tolerationSeconds,
+          liveness,
+          probeHost: async (node) => hostAnswers(node),
+        },
+        standIns: { defaultTolerationSeconds: tolerationSeconds },
         podGc: { quarantineMs: QUARANTINE_MS },
       },
     );

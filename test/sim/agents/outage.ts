@@ -11,6 +11,7 @@ import type { Host } from '../machine/host.ts';
 import type { SimNetwork } from '../machine/network.ts';
 import type { Turns } from '../world/turns.ts';
 import type { World } from '../world/world.ts';
+import type { Machine } from './machine.ts';
 import type { SimNode } from './node.ts';
 import type { Outage } from './swarm.ts';
 import { LEASED } from './users.ts';
@@ -24,6 +25,7 @@ export type OutageComponents = {
   readonly network: SimNetwork;
   readonly hosts: ReadonlyMap<NodeId, Host>;
   readonly nodes: ReadonlyMap<NodeId, SimNode>;
+  readonly machines: ReadonlyMap<NodeId, Machine>;
 };
 
 /** About the time from the start of an outage until the leader deletes the pod. */
@@ -55,7 +57,7 @@ export async function runOutage(components: OutageComponents, outage: Outage): P
 }
 
 async function strike(
-  { turns, random, network, nodes }: OutageComponents,
+  { turns, random, network, nodes, hosts, machines }: OutageComponents,
   victim: Host,
   kind: Outage['kind'],
 ): Promise<void> {
@@ -86,15 +88,34 @@ async function strike(
       nodes.get(victim.id)?.stopHeartbeats();
       await pass(DELETION_MS - 2_500, DELETION_MS - 1_000);
       return victim.crash();
+    case 'most silent': {
+      // Consensus goes on, while the leader takes all other machines for lost.
+      const others = [...hosts.values()].filter((host) => !isLeader(host));
+      for (const { id } of others) {
+        nodes.get(id)?.stopHeartbeats();
+        const machine = machines.get(id);
+        if (machine) machine.answersProbes = false;
+      }
+      await pass(DELETION_MS, WAIT_MS_MAX);
+      for (const host of others) {
+        host.crash();
+        host.start();
+      }
+      return;
+    }
     default:
       unreachable(kind);
   }
 }
 
+function isLeader(host: Host): boolean {
+  return host.up && host.services?.consensus.status().leader === host.id;
+}
+
 function restartLeader({ world, hosts }: OutageComponents): void {
   if (world.calm) return;
   for (const host of hosts.values()) {
-    if (!host.up || host.services?.consensus.status().leader !== host.id) continue;
+    if (!isLeader(host)) continue;
     host.crash();
     host.start();
   }

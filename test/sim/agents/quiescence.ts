@@ -4,7 +4,7 @@ import type { Pod } from '../../../agents/common/kinds.ts';
 import { leaseOf } from '../../../src/resources/core/pod/fencing-lease.ts';
 import { firstTwice } from './laws.ts';
 import type { Machine } from './machine.ts';
-import { DUD } from './users.ts';
+import { DUD, WRITER } from './users.ts';
 import { type ClusterView, controllerUid, isLive, isMember, isReady } from './view.ts';
 
 export type Settled = {
@@ -46,11 +46,17 @@ function amissWithNodes({ view, machines }: Settled): string | undefined {
 function amissWithPods({ view, machines }: Settled): string | undefined {
   const living = new Set(machines.map(({ node }) => node));
   const pods = view.list('pods');
+  const isWriter = ({ metadata }: Pod) => metadata.labels?.['app'] === WRITER;
+  // The volume of a pod on a failed machine stays in use, and its next pod waits.
+  const isVolumeTaken = pods.some(
+    (pod) => isWriter(pod) && pod.spec.nodeName && !living.has(pod.spec.nodeName),
+  );
   for (const pod of pods) {
+    if (isVolumeTaken && isWriter(pod) && !pod.spec.nodeName) continue;
     const { name, deletionTimestamp } = pod.metadata;
     const { nodeName = 'no node' } = pod.spec;
     // Without a fencing lease nobody knows that it has ended: its name stays taken.
-    const waitsForNode = isMember(pod) && leaseOf(pod) === undefined;
+    const waitsForNode = isWriter(pod) || (isMember(pod) && leaseOf(pod) === undefined);
     if (waitsForNode && !living.has(nodeName) && deletionTimestamp !== undefined) continue;
     if (deletionTimestamp !== undefined) return `pod ${name} on ${nodeName} does not go`;
     if (!living.has(nodeName)) return `pod ${name} is bound to ${nodeName}`;
@@ -74,7 +80,9 @@ function amissWithReplicas({ view }: Settled): string | undefined {
     const has = owned.get(metadata.uid ?? '') ?? 0;
     const { replicas = 1 } = spec;
     if (has !== replicas) return `ReplicaSet ${metadata.name} has ${has} of ${replicas} pods`;
-    const ready = spec.selector.matchLabels?.['app'] === DUD ? 0 : has;
+    const ready = view
+      .list('pods')
+      .filter((pod) => controllerUid(pod) === metadata.uid && isLive(pod) && isReady(pod)).length;
     if ((status?.readyReplicas ?? 0) !== ready) return `the status of ${metadata.name} is old`;
   }
   for (const { metadata, spec } of view.list('statefulsets')) {

@@ -14,6 +14,7 @@ const OUTAGES = [
   'reboot',
   'short return',
   'no heartbeats',
+  'most silent',
 ] as const;
 
 /** See outage.ts. */
@@ -39,6 +40,8 @@ export type ClusterOptions = SwarmOptions & {
   readonly containerEndsMs: number;
   /** Undefined: no pod has a fencing lease. */
   readonly outage: Outage | undefined;
+  /** With the longer one, nodes return while their pods and the stand-ins of those still exist. */
+  readonly tolerationSeconds: number;
 };
 
 /** Evictions depend on wall time: the largest error of synchronized clocks. */
@@ -91,6 +94,7 @@ export function drawCluster(random: Random, seconds: number): ClusterOptions {
     },
     containerEndsMs: random.pick([1_000, 5_000, never]),
     outage: random.chance(0.5) ? drawOutage(random) : undefined,
+    tolerationSeconds: random.pick([5, 40]),
   };
 }
 
@@ -104,7 +108,10 @@ function drawOutage(random: Random): Outage {
 }
 
 /** Changes drawn options to a short faulty phase and this outage. Default: a partition alone. */
-export function withOutage(changes: Partial<Outage>): (drawn: ClusterOptions) => ClusterOptions {
+export function withOutage(
+  changes: Partial<Outage>,
+  tolerationSeconds = 5,
+): (drawn: ClusterOptions) => ClusterOptions {
   const outage: Outage = {
     kind: 'partition',
     election: false,
@@ -112,5 +119,5 @@ export function withOutage(changes: Partial<Outage>): (drawn: ClusterOptions) =>
     olds: 0,
     ...changes,
   };
-  return (drawn) => ({ ...drawn, faultyMs: 3_000, outage });
+  return (drawn) => ({ ...drawn, faultyMs: 3_000, outage, tolerationSeconds });
 }

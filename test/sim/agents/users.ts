@@ -4,7 +4,7 @@
  */
 
 import type { NodeId } from '../../../raft/types.ts';
-import type { Client } from '../../../src/client/types.ts';
+import type { Client, KindMap, KindName } from '../../../src/client/types.ts';
 import type { Random } from '../../../src/lib/random.ts';
 import { LEASE_ANNOTATION } from '../../../src/resources/core/pod/fencing-lease.ts';
 import { exponential } from '../world/swarm.ts';
@@ -33,6 +33,10 @@ export const DUD = 'dud';
 const DUDS = 0.15;
 /** An app whose pods request a fencing lease. */
 export const LEASED = 'leased';
+/** A Deployment with a pod for each machine, which no user changes. */
+export const STEADY = 'steady';
+/** A Deployment of one pod with a volume that only one pod may mount. */
+export const WRITER = 'writer';
 /** Mean time for which a drained machine stays cordoned. */
 const DRAINED_MS = 4_000;
 const AGAIN_MS = 500;
@@ -63,13 +67,34 @@ export class Users {
   /** Creates a StatefulSet with a pod for each machine, whatever it takes: few faults would meet one that is made by chance. */
   createDatabase(name: string): void {
     const { machines } = this.#components;
-    this.#insist('create StatefulSet', (client) =>
-      client
-        .create('StatefulSet', members(name, machines.length))
-        .catch((error: Error & { readonly reason?: string }) => {
-          // Without its reason, so that NotFound is retried too: the namespace may not exist yet.
-          if (error.reason !== 'AlreadyExists') throw new Error(error.message);
-        }),
+    this.#ensure('StatefulSet', members(name, machines.length));
+  }
+
+  /** Creates Deployments that every outage meets, with and without a volume. */
+  createDeployments(): void {
+    this.#ensure('Deployment', workload(STEADY, this.#components.machines.length));
+    const accessModes = ['ReadWriteOncePod'];
+    const size = { storage: '1Gi' };
+    this.#ensure('PersistentVolume', {
+      metadata: { name: WRITER },
+      spec: { accessModes, capacity: size, nfs: { server: '192.168.0.99', path: '/' } },
+    });
+    this.#ensure('PersistentVolumeClaim', {
+      metadata: keyOf(WRITER),
+      spec: { accessModes, storageClassName: '', resources: { requests: size } },
+    });
+    const { metadata, spec } = workload(WRITER, 1);
+    const volumes = [{ name: 'data', persistentVolumeClaim: { claimName: WRITER } }];
+    const template = { ...spec.template, spec: { ...spec.template.spec, volumes } };
+    this.#ensure('Deployment', { metadata, spec: { ...spec, template } });
+  }
+
+  #ensure<K extends KindName>(kind: K, object: KindMap[K]): void {
+    this.#insist(`create ${kind}`, (client) =>
+      client.create(kind, object).catch((error: Error & { readonly reason?: string }) => {
+        // Without its reason, so that NotFound is retried too: the namespace may not exist yet.
+        if (error.reason !== 'AlreadyExists') throw new Error(error.message);
+      }),
     );
   }
 

@@ -31,6 +31,8 @@ export const checkerNames = [
   'one node per pod',
   'containers',
   'one pod per identity',
+  'one writer',
+  'stand-ins',
   'singleton epoch',
   'replicas',
   'addresses',
