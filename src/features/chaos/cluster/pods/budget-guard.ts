@@ -1,12 +1,13 @@
 /** Keeps the choice of a PodChaos within PodDisruptionBudgets. Pure. */
 
+import { placesOf } from '../../../../../agents/cluster/common/places.ts';
 import { candidatePods } from '../../../../../agents/cluster/common/pod-index.ts';
 import { isPodActive, isPodReady } from '../../../../../agents/cluster/common/pods.ts';
 import { selecting } from '../../../../../agents/cluster/common/selector-index.ts';
 import type { Pod, PodDisruptionBudget } from '../../../../../agents/common/kinds.ts';
 import { keyOf } from '../../../../client/keys.ts';
 import type { Informer } from '../../../../client/types.ts';
-import type { Steps } from '../../../../lib/event-loop/time-budget.ts';
+import { collect, type Steps } from '../../../../lib/event-loop/time-budget.ts';
 import { matchesLabelSelector } from '../../../../resources/common/labels.ts';
 import type { Obstacle } from '../../kinds/experiment-record.ts';
 import { IGNORE_BUDGETS_ANNOTATION } from '../../kinds/kinds.ts';
@@ -60,13 +61,12 @@ export class BudgetGuard {
     if (known !== undefined) return known;
     const { selector } = budget.spec;
     const { namespace = '' } = budget.metadata;
-    let healthy = 0;
-    for (const pod of candidatePods(this.#world.pods, namespace, selector?.matchLabels)) {
-      if (matchesLabelSelector(selector, pod.metadata.labels) && this.#isHealthy(budget, pod)) {
-        healthy++;
-      }
-      yield;
-    }
+    const pods = yield* collect(
+      candidatePods(this.#world.pods, namespace, selector?.matchLabels),
+      (pod) => matchesLabelSelector(selector, pod.metadata.labels) && this.#isHealthy(budget, pod),
+    );
+    // A pod and its stand-in count once, as they do in the budget's status.
+    const healthy = placesOf(pods).length;
     this.#healthy.set(keyOf(budget), healthy);
     return healthy;
   }
