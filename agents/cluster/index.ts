@@ -94,6 +94,7 @@ import {
   createSchedulerController,
   type SchedulerOptions,
 } from './scheduler/scheduler-controller.ts';
+import { createSpreadController } from './scheduler/spread/spread-controller.ts';
 import { createServiceAccountController } from './service-account/service-account-controller.ts';
 import {
   createServiceCidrsController,
@@ -200,6 +201,7 @@ export function createControllers(
       ? []
       : [createAutoscalerController(deps, usage, options.customMetrics)]),
     createDisruptionController(deps),
+    createSpreadController(deps, options.standIns),
     createQuotaController(deps, { kinds }),
     createPolicyStatusController(deps, { kinds }),
     createPersistentVolumesController(deps, options.persistentVolumes),

@@ -6,7 +6,7 @@ import type { Pod } from '../../common/kinds.ts';
 import { whyNoStandIn } from '../../common/stand-ins.ts';
 
 /** Names the node for which a pod is leaving. The ReplicaSet gives such a pod a stand-in. */
-const MOVING_TO = 'skein.io/moving-to';
+export const MOVING_TO = 'skein.io/moving-to';
 
 /** The caches of volumes, which must be synced before `mayHaveStandIn` is asked. They queue nothing. */
 export const VOLUME_CACHES: readonly ReconcilerWatch[] = [

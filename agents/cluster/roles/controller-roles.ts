@@ -378,6 +378,17 @@ export const OWN_ROLES: Readonly<Record<string, string>> = {
     list,watch core namespaces,pods
     list,watch discovery.k8s.io endpointslices
     list,watch skein.io addresspools`,
+  // Reads what the scheduler reads, to learn where a further pod would go.
+  'spread-controller': `
+    list,watch,patch core pods
+    create core pods/eviction
+    list,watch core namespaces,nodes,persistentvolumeclaims,persistentvolumes,services
+    list,watch apps deployments,replicasets
+    list,watch policy poddisruptionbudgets
+    list,watch node.k8s.io runtimeclasses
+    list,watch storage.k8s.io csidrivers,csinodes,csistoragecapacities,storageclasses,volumeattachments
+    list,watch skein.io replicatedvolumes
+    ${EVENTS}`,
   'statefulset-controller': `
     patch core persistentvolumeclaims`,
   'storage-version-migrator-controller': `

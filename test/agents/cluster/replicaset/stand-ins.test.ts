@@ -215,6 +215,24 @@ t.test(
   },
 );
 
+t.test('stand-ins: an autoscaler leaves out a lost pod that has a stand-in', async (t) => {
+  const customMetrics = async () =>
+    outage
+      .pods()
+      .filter(({ spec }) => spec.nodeName !== 'a')
+      .map(({ metadata: { name } }) => ({ name, milli: 2000 }));
+  const agents = { usage: async () => [], customMetrics };
+  const outage: Outage = (await withStandIn(t, { also: ['autoscaler'], agents })).outage;
+  const pods = { metric: { name: 'load' }, target: { type: 'AverageValue', averageValue: '1' } };
+  const scaleTargetRef = { apiVersion: 'apps/v1', kind: 'Deployment', name: 'web' };
+  await outage.cluster.client.create('HorizontalPodAutoscaler', {
+    metadata: WEB,
+    spec: { scaleTargetRef, maxReplicas: 2, metrics: [{ type: 'Pods', pods }] },
+  });
+  await outage.cluster.pass(500);
+  t.equal(outage.cluster.list('Deployment')[0]?.spec.replicas, 2);
+});
+
 t.test('stand-ins: rejected ones are repeated with a backoff', async (t) => {
   const { outage, cluster } = await oneReplica(t);
   let rejections = 0;

@@ -3,6 +3,7 @@
 import type { Cluster, ListName, Lists, Overview } from './cluster.ts';
 import { FROM_040 } from './from-040.ts';
 import { FROM_050 } from './from-050.ts';
+import { FROM_060 } from './from-060.ts';
 import { type Note, type Question, REASONS } from './note.ts';
 import { compareReleases, type Machine } from './releases.ts';
 
@@ -47,6 +48,7 @@ export const NOTES: readonly ReleaseNote[] = [
   ...['0.1.0', '0.2.0', '0.3.0'].map(wholeSection),
   ...FROM_040.map((note) => ({ ...note, from: '0.4.0' })),
   ...FROM_050.map((note) => ({ ...note, from: '0.5.0' })),
+  ...FROM_060.map((note) => ({ ...note, from: '0.6.0' })),
 ];
 
 /** The first release of each feature level. */
