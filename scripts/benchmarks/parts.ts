@@ -50,6 +50,9 @@ export const PARTS: readonly Part[] = [
     (await import('./pods/cpu.ts')).benchPodCpu(quick),
   ),
   part('start', 'Start', async ({ quick }) => (await import('./node/start.ts')).benchStart(quick)),
+  part('failover applications', 'Applications after a power cut', async (options) =>
+    (await import('./applications/index.ts')).benchApplications(options),
+  ),
   ...Object.entries(FAILOVER_PARTS).map(([name, faults]) =>
     part(`failover ${name}`, `Fail-over: ${name}`, ({ quick }) => benchFailover(faults, quick)),
   ),

@@ -24,6 +24,7 @@ const OPTIONS = {
   save: FLAG,
   quick: FLAG,
   sizes: VALUE,
+  rounds: VALUE,
   against: VALUE,
 };
 
@@ -42,8 +43,9 @@ export function parseArguments(
   if (sizes !== undefined && !positionals.includes('scale')) {
     throw new Error('--sizes needs the part scale');
   }
+  const rounds = values.rounds === undefined ? undefined : roundsOf(values.rounds, parts);
   const pathOf = (name: PeerProgram) => values[name] || env[PEER_PROGRAMS[name]];
-  return { parts, against, options: { quick, pathOf, sizes }, save, help };
+  return { parts, against, options: { quick, pathOf, sizes, rounds }, save, help };
 }
 
 /** The text of `--help`. */
@@ -64,10 +66,20 @@ ${all.map(({ command, heading }) => `  ${command.padEnd(width)}  ${heading}`).jo
   --quick  a short run that shows that a part works; api, memory, stalls and kubernetes have none
   --sizes=NODESxPODS,...
            scale: other sizes than 10x1000,100x10000,1000x100000
+  --rounds=N
+           failover applications: the power cuts of the leader's machine, and as many of another. Default: 20
   --kube-apiserver=PATH, --etcd=PATH, --kube-proxy=PATH, --coredns=PATH, --traefik=PATH
            the programs to compare with; also KUBE_APISERVER, ETCD, KUBE_PROXY, COREDNS and TRAEFIK. Default: those of
            the search path. Missing ones are installed: etcd from Debian testing, and the others from conda-forge with
            micromamba. kube-scheduler and kube-controller-manager are taken from beside kube-apiserver`;
+}
+
+function roundsOf(text: string, parts: readonly Part[]): number {
+  if (!parts.some(({ command }) => command === 'failover applications')) {
+    throw new Error('--rounds needs the part failover applications');
+  }
+  if (/^[1-9]\d*$/.test(text)) return Number(text);
+  throw new Error(`--rounds: expected a whole number from 1 on, not "${text}"`);
 }
 
 function releaseNamed(text: string): ReleaseName {

@@ -21,8 +21,33 @@ const LAST_RATIO = /.*\((\d+\.\d+ x)\)/;
 const BESIDE_KUBERNETES = { section: 'Three nodes beside Kubernetes', column: 3 };
 const BESIDE_ETCD = { section: 'Consensus and store beside etcd', column: 3 };
 const VOLUME_RATIO = { section: 'Replicated volumes', column: 2, figure: LAST_RATIO };
+const AFTER_POWER_CUT = { section: 'Applications after a power cut', figure: /^(.*) of \d+$/ };
+const forBothMachines = (row: string) => [
+  `${row}: the leader's machine`,
+  `${row}: another machine`,
+];
 
 const HEADLINES: readonly Headline[] = [
+  {
+    words: "One replica answers again after a power cut: of the leader's machine; of another",
+    rows: forBothMachines('a Deployment with one replica'),
+    ...AFTER_POWER_CUT,
+  },
+  {
+    words: "The same, as a share of Docker Swarm's time",
+    section: AFTER_POWER_CUT.section,
+    rows: forBothMachines('one replica, beside Swarm'),
+  },
+  {
+    words: 'PostgreSQL on a replicated volume commits again after these power cuts',
+    rows: forBothMachines('PostgreSQL on a replicated volume'),
+    ...AFTER_POWER_CUT,
+  },
+  {
+    words: 'A client with an open connection reaches another pod after these power cuts',
+    rows: forBothMachines('an open connection reaches another pod'),
+    ...AFTER_POWER_CUT,
+  },
   {
     words:
       'Creates by one client on a fresh cluster, beside Kubernetes: at the leader; at a follower',
@@ -79,11 +104,6 @@ const HEADLINES: readonly Headline[] = [
     words: 'pgbench with 4 clients on a replicated volume, beside a local one',
     rows: ['pgbench, 4 clients'],
     ...VOLUME_RATIO,
-  },
-  {
-    words: "Pause of writes on a replicated volume when the pod's machine loses power",
-    section: 'Replicated volumes',
-    rows: ["pause of writes: power cut of the pod's host"],
   },
 ];
 

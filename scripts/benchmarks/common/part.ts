@@ -7,6 +7,8 @@ import { type Row, rowsTable } from './report.ts';
 export type PartOptions = NetworkBenchOptions & {
   /** The value of `--sizes`. */
   readonly sizes: string | undefined;
+  /** The value of `--rounds`. */
+  readonly rounds: number | undefined;
 };
 
 /** The result of a part that lays out its own table. */

@@ -7,7 +7,7 @@ import { stallRow } from '../common/limits.ts';
 import type { Row } from '../common/report.ts';
 import { benchAddresses } from './addresses.ts';
 import { benchDefinitions } from './definitions.ts';
-import { benchLostPods } from './pods.ts';
+import { benchRemoval } from './removal.ts';
 import type { FailoverPart } from './scene.ts';
 import { benchDisksAndClocks, benchHostsAndLinks } from './writes.ts';
 
@@ -20,7 +20,7 @@ export const FAILOVER_PARTS: Readonly<Record<string, FailoverPart>> = {
   disks: benchDisksAndClocks,
   definitions: benchDefinitions,
   addresses: benchAddresses,
-  workloads: benchLostPods,
+  removal: benchRemoval,
 };
 
 /** Runs one part on three nodes, and adds the longest stall of their event loops. */

@@ -1,6 +1,6 @@
 /**
- * Measures a replicated volume: its speed, its memory and CPU use, and how long writes pause when a
- * host dies.
+ * Measures a replicated volume: its speed, its memory and CPU use, and how long writes pause when
+ * the host of the other copy dies.
  */
 
 import { readFile } from 'node:fs/promises';
@@ -29,7 +29,7 @@ export async function benchVolumes(quick: boolean): Promise<Row[]> {
     rows.push(...(await speedRows(workload, quick ? 1 : ROUNDS)));
     rows.push(await memoryRow(workload, 'after fio'));
     rows.push(...(await idleRows(workload, quick ? 2 : 20)));
-    rows.push(...(await pauseRows(lab)));
+    rows.push(await pauseRow(lab));
     return rows;
   } catch (error) {
     console.error(`${rowsTable(rows)}\n${await lab.keepEvidence()}`);
@@ -95,16 +95,13 @@ async function pidsOf(workload: Workload): Promise<number[]> {
   return lasting.map(({ pid }) => pid);
 }
 
-async function pauseRows(lab: VolumeLab): Promise<Row[]> {
+async function pauseRow(lab: VolumeLab): Promise<Row> {
   const writer = await Writer.start(lab, 'writer', { sizeMib: XFS_MIB });
   const { other } = await writer.healthy();
   const pauseMs = await writer.pauseAt(() => lab.cutPower(other));
   await lab.mend();
-  const { primary } = await writer.healthy();
-  const failOverMs = await writer.pauseAt(() => lab.cutPower(primary));
   await writer.verify();
-  return [
-    limitRow("pause of writes: power cut of the other copy's host", [pauseMs], { worstMs: 5_000 }),
-    limitRow("pause of writes: power cut of the pod's host", [failOverMs], { worstMs: 30_000 }),
-  ];
+  return limitRow("pause of writes: power cut of the other copy's host", [pauseMs], {
+    worstMs: 5_000,
+  });
 }

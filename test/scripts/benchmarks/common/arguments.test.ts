@@ -1,7 +1,14 @@
 import t from 'tap';
 import { parseArguments } from '../../../../scripts/benchmarks/common/arguments.ts';
 
-const COMMANDS = ['scale', 'failover hosts', 'failover disks', 'network dns', 'fleet', 'fleet'];
+const COMMANDS = [
+  'scale',
+  'failover applications',
+  'failover disks',
+  'network dns',
+  'fleet',
+  'fleet',
+];
 const PARTS = COMMANDS.map((command) => ({ command, heading: '', measure: async () => [] }));
 
 const parse = (line: string, env = {}) => parseArguments(line.split(' '), PARTS, env);
@@ -10,7 +17,7 @@ const selected = (line: string) => parse(line).parts.map(({ command }) => comman
 t.test('bench: words select parts, which keep their order', async (t) => {
   t.strictSame(selected('--quick'), COMMANDS);
   t.strictSame(selected('fleet scale'), ['scale', 'fleet', 'fleet']);
-  t.strictSame(selected('failover'), ['failover hosts', 'failover disks']);
+  t.strictSame(selected('failover'), ['failover applications', 'failover disks']);
   t.strictSame(selected('network failover disks'), ['failover disks', 'network dns']);
 });
 
@@ -35,7 +42,15 @@ t.test('bench: an argument without effect is refused', async (t) => {
   t.throws(() => parse('network disks'), /unknown part: disks/);
   t.throws(() => parse('--fast'), /--fast/);
   t.throws(() => parse('fleet --sizes=10x100'), /--sizes needs the part scale/);
+  t.throws(() => parse('failover disks --rounds=3'), /--rounds needs the part failover app/);
   t.throws(() => parse('--quick --save'), /never saved/);
+});
+
+t.test('bench: --rounds takes a whole number from 1 on', async (t) => {
+  t.equal(parse('failover --rounds=10').options.rounds, 10);
+  for (const text of ['0', '1.5', 'ten', '']) {
+    t.throws(() => parse(`failover --rounds=${text}`), /--rounds: expected a whole number/);
+  }
 });
 
 t.test("bench: a peer's path comes from its option, or else from the environment", async (t) => {

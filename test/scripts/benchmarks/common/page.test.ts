@@ -1,5 +1,6 @@
 import { readFileSync } from 'node:fs';
 import t from 'tap';
+import { applicationRows } from '../../../../scripts/benchmarks/applications/table.ts';
 import { withHeadlines } from '../../../../scripts/benchmarks/common/headlines.ts';
 import { longestStallRow } from '../../../../scripts/benchmarks/common/limits.ts';
 import { withResults } from '../../../../scripts/benchmarks/common/page.ts';
@@ -93,15 +94,31 @@ t.test('bench: README.md leaves out a section only while it has no figures', asy
   t.throws(() => saved(table('another row')), /no figure in a row "a pod, API call to Ready"/);
 });
 
-t.test("bench: README.md leads with three nodes' rates as ratios to Kubernetes", async (t) => {
+t.test("bench: README.md has three nodes' rates as ratios to Kubernetes", async (t) => {
   const turns = Object.values(LOADS).flatMap((load, at): Turn[] => [
     { product: 'Kubernetes', load, perSecond: 100, p99Ms: 1, cpuMs: 1 },
     { product: 'Skein', load, perSecond: 100 * (at + 1), p99Ms: 1, cpuMs: 9 },
   ]);
   const readme = readmeAfter('Three nodes beside Kubernetes', threeNodesTable(turns));
-  t.strictSame(readme.match(/(?<=\| \[)[^\]]+(?=\]\(docs\/reference\/bench)/g)?.slice(0, 3), [
+  t.strictSame(readme.match(/(?<=\| \[)[^\]]+(?=\]\(\S+#three-nodes)/g), [
     '1.00 x; 2.00 x',
     '3.00 x; 4.00 x',
     '5.00 x',
+  ]);
+});
+
+t.test('bench: README.md leads with the times after a power cut', async (t) => {
+  const cuts = [
+    { victim: 'leader', webMs: 4_000, databaseMs: 6_000, connectionMs: 3_000, notReadyMs: 1 },
+    { victim: 'other', webMs: 2_000, databaseMs: 5_000, connectionMs: 2_500, notReadyMs: 1 },
+  ] as const;
+  const swarm = cuts.map(({ victim }) => ({ victim, webMs: 20_000 }));
+  const table = rowsTable(applicationRows(cuts, swarm, 'Swarm'));
+  const readme = readmeAfter('Applications after a power cut', table);
+  t.strictSame(readme.match(/(?<=\| \[)[^\]]+(?=\]\(docs\/reference\/bench)/g)?.slice(0, 4), [
+    'median 4.0 s, worst 4.0 s; median 2.0 s, worst 2.0 s',
+    '0.20 x; 0.10 x',
+    'median 6.0 s, worst 6.0 s; median 5.0 s, worst 5.0 s',
+    'median 3.0 s, worst 3.0 s; median 2.5 s, worst 2.5 s',
   ]);
 });
