@@ -15,7 +15,6 @@ import type { LoadTarget } from './load-request.ts';
 /** The fields of objects that benchmarks wait for. */
 export type Listed = {
   readonly metadata: { readonly name: string; readonly generation?: number };
-  readonly spec?: { readonly taints?: readonly { readonly effect: string }[] };
   readonly status?: {
     readonly observedGeneration?: number;
     readonly replicas?: number;

@@ -17,13 +17,10 @@ export type Scene = {
 
 export const HOLLOW_NODES = `/api/v1/nodes?labelSelector=${HOLLOW_KEY}`;
 const ZONE = 'zone-c';
-const EMPTIED = 3;
 
 const isReady = ({ status }: Listed): boolean =>
   status?.conditions?.some(({ type, status }) => type === 'Ready' && status === 'True') === true;
-const isEvicting = ({ spec }: Listed): boolean =>
-  spec?.taints?.some(({ effect }) => effect === 'NoExecute') === true;
-const noneReady = (nodes: readonly Listed[]): boolean => !nodes.some(isReady);
+const noneReady = (objects: readonly Listed[]): boolean => !objects.some(isReady);
 
 /** The time from before the command that cuts the power until the Node is not Ready. */
 export async function measureDeadNode({ lab, client }: Scene, name: string): Promise<number> {
@@ -37,44 +34,22 @@ export async function measureDeadNode({ lab, client }: Scene, name: string): Pro
   return noticedMs;
 }
 
-/**
- * Follows the eviction of only the first few nodes. At Kubernetes' eviction rate, 300 nodes would
- * take 50 minutes.
- */
+/** The zone's pods keep their 300 s of toleration, so the pods that replace them are stand-ins. */
 export async function measureZoneLoss({ lab, client }: Scene, pods: number): Promise<ZoneLoss> {
   const path = `/api/v1/nodes?labelSelector=${ZONE_LABEL}%3D${ZONE}`;
-  const list = async (at: string) => JSON.parse(await client.send('GET', at)).items as Listed[];
-  const podsOn = new Map<string, number>();
-  for (const { metadata } of await list(path)) {
-    const own = await list(`${PODS}?fieldSelector=spec.nodeName%3D${metadata.name}`);
-    podsOn.set(metadata.name, own.length);
-  }
+  const nodes = JSON.parse(await client.send('GET', path)).items as Listed[];
   const startMs = performance.now();
   await labHollowKill(lab, [ZONE], { wholeHost: true });
-  const taintedMs = new Map<string, number>();
-  let noticedMs = Number.POSITIVE_INFINITY;
-  await client.watchUntil(path, (nodes) => {
-    const nowMs = performance.now() - startMs;
-    if (noneReady(nodes)) noticedMs = Math.min(noticedMs, nowMs);
-    for (const { metadata } of nodes.filter(isEvicting)) {
-      if (!taintedMs.has(metadata.name)) taintedMs.set(metadata.name, nowMs);
-    }
-    return noneReady(nodes) && taintedMs.size >= EMPTIED;
-  });
-  const waiting = [...podsOn].reduce((sum, [node, n]) => sum + (taintedMs.has(node) ? 0 : n), 0);
+  const [noticedMs] = await Promise.all([
+    client.watchUntil(path, noneReady).then(() => performance.now() - startMs),
+    readyPods(client, (ready) => ready < pods),
+  ]);
   // Otherwise pods that have not yet been marked as not ready would count as replaced.
-  for (const node of taintedMs.keys()) {
-    await client.watchUntil(`${PODS}?fieldSelector=spec.nodeName%3D${node}`, (own) => !own.length);
+  for (const { metadata } of nodes) {
+    await client.watchUntil(`${PODS}?fieldSelector=spec.nodeName%3D${metadata.name}`, noneReady);
   }
-  await readyPods(client, (ready) => ready >= pods - waiting);
-  const times = [...taintedMs.values()];
-  return {
-    nodes: podsOn.size,
-    noticedMs,
-    intervalMs: (Math.max(...times) - Math.min(...times)) / (times.length - 1),
-    replacedMs: performance.now() - startMs,
-    emptied: times.length,
-  };
+  await readyPods(client, (ready) => ready >= pods);
+  return { nodes: nodes.length, noticedMs, replacedMs: performance.now() - startMs };
 }
 
 /** The times count from the moment at which all hollow workers are started again. */

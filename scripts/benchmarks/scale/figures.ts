@@ -10,11 +10,8 @@ export type Cost = { readonly wallMs: number; readonly cpuMs: readonly number[] 
 export type ZoneLoss = {
   readonly nodes: number;
   readonly noticedMs: number;
-  /** Between the NoExecute taints of two nodes. */
-  readonly intervalMs: number;
-  /** From the loss until the pods of the first `emptied` nodes are Ready elsewhere. */
+  /** From the loss until all its pods are Ready elsewhere. */
   readonly replacedMs: number;
-  readonly emptied: number;
 };
 
 export type SkeinFigures = {
@@ -102,11 +99,7 @@ const LINES: readonly Line[] = [
   ["the same, Kubernetes' three servers", (one) => each(allMs(one.kubernetes), scheduledOf(one))],
   ['pods while nodes fail', (one) => count(podsAtFaults(one))],
   ['a lost zone is NotReady', ({ zone }) => `${seconds(zone.noticedMs)} (${zone.nodes} nodes)`],
-  ['its nodes are emptied every', ({ zone }) => seconds(zone.intervalMs), '10 s'],
-  [
-    'pods of the first ones are Ready elsewhere',
-    ({ zone }) => `${seconds(zone.replacedMs)} (${zone.emptied} nodes)`,
-  ],
+  ['its pods are Ready elsewhere', ({ zone }) => seconds(zone.replacedMs)],
   ['after a power cut all nodes are Ready', ({ nodesBack }) => seconds(nodesBack.wallMs)],
   ['CPU of three replicas for each node', (one) => each(allMs(one.nodesBack), one.nodes)],
   ['and all pods are Ready', ({ podsBackMs }) => seconds(podsBackMs)],
