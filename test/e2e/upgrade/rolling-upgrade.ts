@@ -28,7 +28,6 @@ const REQUESTS_PER_SECOND = 50;
 const WRITE_PAUSE_MS = 100;
 const NODE_PORT = 30_080;
 
-/** The toleration is a real cluster's default: a lab evicts after two seconds. */
 const WORKLOAD = `
 apiVersion: apps/v1
 kind: DaemonSet
@@ -51,7 +50,6 @@ kind: Pod
 metadata: {name: client}
 spec:
   nodeName: node2
-  tolerations: [{operator: Exists, effect: NoExecute, tolerationSeconds: 300}]
   containers: [{name: main, image: busybox, imagePullPolicy: Never, command: [sleep, '3600']}]
 `;
 
