@@ -104,6 +104,10 @@ import {
   createSkeinDefinitionsController,
   type SkeinDefinitionsOptions,
 } from './skein-definitions/skein-definitions-controller.ts';
+import {
+  createSpareImagesController,
+  type SpareImagesOptions,
+} from './spare-images/spare-images-controller.ts';
 import { addClaimIndex } from './statefulset/claims.ts';
 import {
   createStatefulSetController,
@@ -154,6 +158,8 @@ export type ControllersOptions = {
   /** Absent: the kinds of features are not installed. */
   readonly skeinDefinitions?: SkeinDefinitionsOptions;
   readonly standIns?: StandInOptions;
+  /** Absent: no node keeps images for the pods of another. */
+  readonly spareImages?: SpareImagesOptions;
   readonly statefulSets?: StatefulSetOptions;
 };
 
@@ -217,6 +223,7 @@ export function createControllers(
     createGarbageCollectorController(deps, { kinds, aggregator }),
     ...(aggregator ? [createApiServicesController(deps, aggregator, authority)] : []),
     ...(nodeLeases?.leaseDurationSeconds ? [createNodeLeasesController(deps, nodeLeases)] : []),
+    ...(options.spareImages ? [createSpareImagesController(deps, options.spareImages)] : []),
     createPodGcController(deps, options.podGc),
     createPodRequestsCleaner(deps),
     createEventTtlController(deps, { ...declaredTtl(kinds), ...options.eventTtl }),

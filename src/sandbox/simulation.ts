@@ -25,6 +25,7 @@ const WITHOUT_CONTAINERS: Omit<PodsAgent, 'name' | 'start' | 'stop'> = {
   isShuttingDown: () => false,
   advertisePort: ignore,
   imagesArrived: ignore,
+  keepImages: refuse,
   holdDown: ignore,
   onReadiness: ignore,
   logs: { keepWith: ignore, list: refuse },

@@ -19,12 +19,14 @@ import { Devices } from './devices/devices.ts';
 import { removeDeadContainers } from './eviction/dead-containers.ts';
 import { EvictionManager } from './eviction/eviction-manager.ts';
 import { availableMemory } from './eviction/observe.ts';
-import { nodefsLevel } from './eviction/thresholds.ts';
+import { diskLevel } from './eviction/thresholds.ts';
 import { ImageCollector } from './images/collector.ts';
+import { COLLECTION_DEFAULTS, collectionLevel } from './images/gc-policy.ts';
 import { ImageVolumes } from './images/image-volumes.ts';
 import { Images } from './images/images.ts';
 import { Keyring } from './images/keyring.ts';
 import { imagesOf } from './images/names.ts';
+import { SpareKeeper } from './images/spare-keeper.ts';
 import { imageDisk } from './images/store.ts';
 import type { KubeletMetrics } from './metrics.ts';
 import { readNodeFacts } from './node-object/facts.ts';
@@ -69,6 +71,8 @@ export class Kubelet {
   supervisor: Supervisor | undefined;
   volumes: VolumeManager | undefined;
   images: Images | undefined;
+  /** Undefined on a node that copies no images. */
+  spares: SpareKeeper | undefined;
   shutdown: PodShutdown | undefined;
   /** The runtime's current error; undefined while it is healthy. */
   problem: string | undefined = RUNTIME_UNTRIED;
@@ -124,6 +128,7 @@ export class Kubelet {
     metrics.watchVolumes(() => volumes() ?? [], signal);
     this.volumes = services.volumes;
     this.images = services.images;
+    this.spares = this.#spareKeeper(services.images, resources);
     const { csi } = services.volumes;
     await devices.start();
     const handlers = { ...devices.handlers, ...(csi && { CSIPlugin: csi.handler }) };
@@ -140,10 +145,11 @@ export class Kubelet {
       }),
     );
     const pressures = () => pressure.pressures();
+    const neededImages = async () => [...this.#imagesOfPods(), ...(await this.#spareNames())];
     const node = this.#spawn(
       'node-object',
       nodeBehaviour(
-        { client, runtime, clock, facts, devices, pressures, volumeSpace },
+        { client, runtime, clock, facts, devices, pressures, volumeSpace, neededImages },
         { ...this.#options, reserved: resources.reserved },
       ),
     );
@@ -276,6 +282,7 @@ export class Kubelet {
         clock,
         log,
         pins: this.#deps.imagePins,
+        spare: () => this.#spareNames(),
         disk: (signal) => imageDisk(runtime, signal),
         giveUpLogs: (bytes, signal) => this.#deps.logs.free(bytes, signal),
         wanted: () => {
@@ -294,6 +301,38 @@ export class Kubelet {
       },
       imageCollection,
     );
+  }
+
+  #spareKeeper(images: Images, { eviction }: NodeResources): SpareKeeper | undefined {
+    const { peerImages: peers, imageStore: store, runtime, log } = this.#deps;
+    if (peers === undefined || store === undefined) return undefined;
+    const policy = { ...COLLECTION_DEFAULTS, ...this.#options.imageCollection };
+    return new SpareKeeper({
+      peers,
+      store,
+      images,
+      log,
+      signal: this.#agent.signal,
+      disk: (signal) => imageDisk(runtime, signal),
+      reservedBytes: (capacityBytes) =>
+        Math.max(
+          collectionLevel(policy, capacityBytes),
+          diskLevel(eviction.thresholds, capacityBytes),
+          diskLevel(eviction.thresholds, capacityBytes, 'imagefs.available'),
+        ),
+      ofPods: () => this.#imagesOfPods(),
+      onKept: () => this.#node?.tell({ kind: 'sync' }),
+    });
+  }
+
+  #imagesOfPods(): readonly string[] {
+    return this.supervisor?.pods()?.flatMap(imagesOf) ?? [];
+  }
+
+  /** None if the records cannot be read, which must stop neither the Node's status nor collection. */
+  async #spareNames(): Promise<readonly string[]> {
+    const spares = await this.#deps.peerImages?.spares.read().catch(() => undefined);
+    return spares?.wanted ?? [];
   }
 
   #volumeHost(events: EventRecorder): CertificateHost {
@@ -330,7 +369,7 @@ export class Kubelet {
     const { root, imagePullFallback, imagePullsMax } = this.#options;
     const { peerImages: nodes, imageStore: store } = this.#deps;
     const { registriesPath: path, nodeName } = this.#options;
-    const reservedBytes = (capacityBytes: number) => nodefsLevel(thresholds, capacityBytes);
+    const reservedBytes = (capacityBytes: number) => diskLevel(thresholds, capacityBytes);
     const imageVolumes =
       store && new ImageVolumes({ store, nodeName, reservedBytes }, join(root, 'image-volumes'));
     const { registryConfigPath: configPath = '/root/.docker/config.json' } = this.#options;

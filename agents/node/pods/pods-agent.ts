@@ -2,6 +2,7 @@
 
 import type { ContainerStreams } from '../../../src/contracts/container-streams.ts';
 import type { NodeDetails } from '../../../src/contracts/node-details.ts';
+import type { SpareImage, SpareState } from '../../../src/contracts/spare-images.ts';
 import type { ContainerLogs } from '../common/container-logs.ts';
 import { type NodeAgent, nodeAgent } from '../common/node-agent.ts';
 import { tcpDialer } from './common/dialer.ts';
@@ -29,6 +30,8 @@ export interface PodsAgent extends NodeAgent {
   advertisePort(port: number): void;
   /** These images became available: pods that need them skip their pull backoff. */
   imagesArrived(images: readonly string[]): void;
+  /** See `SpareKeeper.keep`. A node that copies no images refuses all. */
+  keepImages(images: readonly SpareImage[], signal: AbortSignal): Promise<SpareState[]>;
   /**
    * Sets the full list of sandboxes that an injected fault has frozen. Their pods are "held down":
    * they are not Ready, and are not probed.
@@ -134,6 +137,11 @@ export function createPodsAgent(deps: PodsAgentDeps, options: PodsAgentOptions):
       agent.current?.images?.arrived(images);
       tellPods({ kind: 'objects-changed', images });
     },
+    keepImages: (images, signal) =>
+      agent.ask(
+        async ({ spares }) => spares?.keep(images, signal) ?? images.map(() => 'refused' as const),
+        signal,
+      ),
     holdDown(sandboxIds) {
       if (sandboxIds.symmetricDifference(heldDown).size === 0) return;
       heldDown = sandboxIds;

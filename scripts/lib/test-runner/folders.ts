@@ -90,6 +90,7 @@ export const FOLDERS: Readonly<Record<string, readonly string[]>> = {
     'chaos',
   ),
   'agents/cluster/persistent-volumes/': VOLUMES,
+  'agents/cluster/spare-images/': labs('mesh'),
 
   'agents/node/': EVERY_LAB,
   'agents/node/announcer/': [

@@ -7,6 +7,7 @@ import {
   startStandbyCaches,
 } from '../../../agents/cluster/index.ts';
 import type { LeaseRequests } from '../../../agents/cluster/node-leases/node-leases-controller.ts';
+import { askPeer } from '../../actors/messages/message.ts';
 import { createSingletonHost } from '../../actors/singleton.ts';
 import type { ActorSystem } from '../../actors/types.ts';
 import type { Aggregator } from '../../api/aggregation/aggregator.ts';
@@ -24,11 +25,13 @@ import { nthAddress } from '../../lib/ip.ts';
 import type { ClockComparison } from '../../membership/clocks/clock-comparison.ts';
 import { clusterAddressesOf, followClusterAddresses } from '../../membership/cluster-addresses.ts';
 import { probeHost } from '../../membership/heartbeats.ts';
+import { peerOfNode } from '../../membership/members.ts';
 import { nodeRoles } from '../../membership/node-roles.ts';
 import { allKinds } from '../../resources/registry.ts';
 import { cidrsOf } from '../../settings/cluster-cidrs.ts';
 import type { NodeContext } from '../context.ts';
 import { certificateSigner } from '../serving/certificates.ts';
+import { KEEP_IMAGES } from './image-messages.ts';
 import { mayOldReleaseLead } from './old-leaders.ts';
 import { createOrderSender } from './order-sender.ts';
 
@@ -113,6 +116,11 @@ export function startControllers(
       roles: nodeRoles(store),
       replicasMax: config.replicasMax,
       votersOf: (replicas) => votersTarget(replicas, config.votersMax),
+    },
+    spareImages: {
+      ...nodeRoles(store),
+      keep: async (node, images, signal) =>
+        askPeer(core.mesh, KEEP_IMAGES, { peer: peerOfNode(store, node), body: images, signal }),
     },
     podGc: { terminatedPodThreshold: config.terminatedPodGcThreshold },
     persistentVolumes: { cloudVolumes: config.cloudVolumes },

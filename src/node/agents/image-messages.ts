@@ -2,7 +2,8 @@
 
 import * as v from 'valibot';
 import { declareMessage, NO_BODY } from '../../actors/messages/message.ts';
-import { finite, listOf, matching } from '../../lib/schema.ts';
+import { SPARE_IMAGES_MAX, SPARE_STATES } from '../../contracts/spare-images.ts';
+import { amount, finite, listOf, matching } from '../../lib/schema.ts';
 
 export const IMAGES_SHOWN_MAX = 5_000;
 /** The most images that a request may list for one name, counting the name's platform tags. */
@@ -24,6 +25,7 @@ export const FIND_IMAGE = declareMessage({
       names: v.array(v.string()),
       isHandmade: v.boolean(),
       isPinned: v.exactOptional(v.boolean()),
+      isSpare: v.exactOptional(v.boolean()),
       sinceMs: finite,
       architecture: v.optional(v.string()),
     }),
@@ -65,6 +67,29 @@ export const REMOVE_IMAGE = declareMessage({
   body: NAMED,
   answer: v.picklist(['removed', 'in-use', 'absent']),
   deadlineMs: 120_000,
+});
+
+/** Tells a node all the `SpareImage`s that it is to keep. The answer has the state of each. */
+export const KEEP_IMAGES = declareMessage({
+  method: 'images.keep',
+  senders: ['replica'],
+  body: listOf(
+    v.object({
+      ...NAMED.entries,
+      version: v.string(),
+      isOnlyMounted: v.boolean(),
+      namespace: v.string(),
+      pullSecrets: v.array(v.string()),
+      usedOn: v.string(),
+      senders: v.array(v.string()),
+      mayPull: v.boolean(),
+      sizeBytes: amount,
+    }),
+    SPARE_IMAGES_MAX,
+  ),
+  answer: listOf(v.picklist(SPARE_STATES), SPARE_IMAGES_MAX),
+  bytesMax: SPARE_IMAGES_MAX * 4096,
+  deadlineMs: 20_000,
 });
 
 /** Makes a node copy an image from another node. The body is a `TakeOrder`. */

@@ -7,10 +7,20 @@ import { SkeinError } from '../../lib/errors.ts';
 import { readMembers } from '../../membership/members.ts';
 import { remoteBlobs } from '../../mesh/blob-stream.ts';
 import type { Mesh } from '../../mesh/types.ts';
+import { findCondition } from '../../resources/common/conditions.ts';
+import type { Node } from '../../resources/generated/kinds.ts';
+import { objectKey } from '../../store/keys.ts';
 import type { StoreReader } from '../../store/types.ts';
 import { FIND_IMAGE, WORKER_FIND_IMAGE } from './image-messages.ts';
 
 type Components = { readonly mesh: Mesh; readonly store: StoreReader; readonly clock: Clock };
+
+/**
+ * The wait for a replica whose Node is unreachable. A dead machine's connection can outlast the
+ * verdict, and the pods that replace its own must not wait for it. It is still asked, because the
+ * verdict cannot be revised without a quorum.
+ */
+const LOST_DEADLINE_MS = 250;
 
 /**
  * Returns the replicas as image sources. A replica asks only the replicas that are connected. A
@@ -30,7 +40,8 @@ export function imagesOfReplicas(
     async ask(name, signal) {
       const answers = await Promise.allSettled(
         asked().map(async ({ node, peer }) => {
-          const offer = await askPeer(mesh, find, { peer, body: { name }, signal });
+          const deadlineMs = isLost(store, node) ? LOST_DEADLINE_MS : find.deadlineMs;
+          const offer = await askPeer(mesh, find, { peer, body: { name }, signal, deadlineMs });
           return offer === null ? [] : [{ ...offer, node }];
         }),
       );
@@ -44,4 +55,9 @@ export function imagesOfReplicas(
       },
     }),
   };
+}
+
+function isLost(store: StoreReader, name: string): boolean {
+  const node = store.get(objectKey({ group: '', plural: 'nodes', name }))?.object;
+  return findCondition(node as Node | undefined, 'Ready')?.status === 'Unknown';
 }

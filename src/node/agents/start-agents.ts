@@ -10,6 +10,7 @@ import { reserveProblems } from '../../settings/reserve-problems.ts';
 import type { CommonCore, NodeContext } from '../context.ts';
 import { announceStop } from './announce-stop.ts';
 import type { ClusterImages } from './cluster-images.ts';
+import { KEEP_IMAGES } from './image-messages.ts';
 
 /** Starts them in order, then serves the logs, exec and ports of their pods over the mesh. */
 export async function startAgents(
@@ -44,5 +45,6 @@ export async function startAgents(
   }
   stops.add('notice of the stop', () => announceStop({ ...shared, client }, config.nodeName));
   images.whenArrived((names) => pods.imagesArrived(names));
+  core.inbox.serve(KEEP_IMAGES, (spares, _from, asked) => pods.keepImages(spares, asked));
   serveContainerStreams(core.mesh, pods.streams);
 }

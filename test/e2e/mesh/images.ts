@@ -119,6 +119,23 @@ spec:
     await t.rejects(skein(cluster, 'node1', 'image', 'remove', 'soon:1'), /no node has soon:1/);
   });
 
+  t.test('images: that of a single pod gets a spare copy where the pod could run', async (t) => {
+    await load('node1', 'single:1', 1);
+    const preferred = `preferredDuringSchedulingIgnoredDuringExecution:
+          - {weight: 100, preference: {matchFields: [{key: metadata.name, operator: In, values: [node1]}]}}`;
+    await cluster.apply(
+      everywhere('single', 'single:1', ['node2'])
+        .replace('replicas: 2', 'replicas: 1')
+        .replace('nodeAffinity:', `nodeAffinity:\n          ${preferred}`),
+    );
+    t.equal((await running(cluster, 'single', 1))[0]?.spec.nodeName, 'node1');
+    await waitFor('the spare copy', async () =>
+      /single:1 .* node1, node3$/m.test(await skein(cluster, 'node3', 'images', 'single')),
+    );
+    t.match(await skein(cluster, 'node3', 'images', '--pinned'), /single:1 .* node1$/m);
+    await cluster.kubectl(['delete', 'deployment', 'single']);
+  });
+
   t.test('images: a transfer goes on after its link was cut', async (t) => {
     await load('node1', 'large:1', 60);
     const earlier = await blobsOn(cluster, 'node2');

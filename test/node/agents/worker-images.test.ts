@@ -1,12 +1,14 @@
 import { buffer } from 'node:stream/consumers';
 import t from 'tap';
-import { putMember } from '../../../src/membership/members.ts';
+import { putMember, putRecord } from '../../../src/membership/members.ts';
+import type { Mesh } from '../../../src/mesh/types.ts';
 import { imagesOfReplicas } from '../../../src/node/agents/image-sources.ts';
 import {
   serveWorkerImages,
   type WorkerImagesComponents,
 } from '../../../src/node/agents/worker-images.ts';
 import type { Pod } from '../../../src/resources/generated/kinds.ts';
+import { objectKey } from '../../../src/store/keys.ts';
 import { withInbox } from '../../support/inbox.ts';
 import { createLocalStore } from '../../support/local-store.ts';
 import { MemoryNetwork } from '../../support/memory-mesh.ts';
@@ -103,3 +105,28 @@ t.test(
     t.has(await ask(CARRIED), [{ names: [`${CARRIED}--linux-amd64`] }]);
   },
 );
+
+t.test('images: a question does not wait for a replica whose Node is lost', async (t) => {
+  const store = createLocalStore();
+  for (const node of ['dead', 'live'])
+    await putMember(store, { node, peer: node, api: '', addresses: [] });
+  const object = { status: { conditions: [{ type: 'Ready', status: 'Unknown' }] } };
+  const key = objectKey({ group: '', plural: 'nodes', name: 'dead' });
+  await store.transact({ checks: [], operations: [putRecord(key, object)] });
+  const deadlines: Record<string, number> = {};
+  const request = async (
+    peer: string,
+    _method: string,
+    _body: unknown,
+    how: { deadlineMs: number },
+  ) => {
+    deadlines[peer] = how.deadlineMs;
+    return null;
+  };
+  const mesh = { request } as unknown as Mesh;
+  await imagesOfReplicas({ mesh, store, clock }, 'worker').ask(
+    'app:1',
+    new AbortController().signal,
+  );
+  t.strictSame(deadlines, { dead: 250, live: 2_500 });
+});

@@ -13,6 +13,7 @@ import type { ClusterView, ScorePlugin } from '../plugin.ts';
 import type { PodInfo } from '../requests.ts';
 import type { ByZone } from '../zone-counts.ts';
 import { interPodAffinityScore } from './pod-affinity.ts';
+import { spareImages } from './spare-images.ts';
 import { topologySpreadScore } from './topology-spread.ts';
 import { volumeLink, volumePrimary, volumeSpace } from './volume-scores.ts';
 
@@ -121,6 +122,7 @@ export const SCORES: readonly ScorePlugin[] = [
   taintPreference,
   nodeAffinityPreference,
   imageLocality,
+  spareImages,
   volumeSpace,
   volumePrimary,
   volumeLink,

@@ -119,9 +119,13 @@ export function levelIn(level: Level, capacity: number): number {
   return level.kind === 'units' ? level.units : Math.floor(capacity * level.share);
 }
 
-/** The highest threshold of `nodefs.available` in bytes; 0 if there is none. */
-export function nodefsLevel(thresholds: readonly Threshold[], capacityBytes: number): number {
-  const own = thresholds.filter(({ signal }) => signal === 'nodefs.available');
+/** The highest threshold of a disk's signal in bytes; 0 if there is none. */
+export function diskLevel(
+  thresholds: readonly Threshold[],
+  capacityBytes: number,
+  disk: Signal = 'nodefs.available',
+): number {
+  const own = thresholds.filter(({ signal }) => signal === disk);
   return Math.max(0, ...own.map(({ level }) => levelIn(level, capacityBytes)));
 }
 

@@ -1,7 +1,7 @@
 /**
  * Image garbage collection: removes unused images when their disk fills up, or after a maximum age.
  * An image stays while any container uses it, while a pod of this node names it, while it is
- * pinned, and for its first minutes.
+ * pinned, and for its first minutes. Spare images are the last to go.
  */
 
 import { sleep, withDeadline } from '../../../../src/lib/async.ts';
@@ -19,8 +19,9 @@ import {
   type ImageUse,
   removalOrder,
 } from './gc-policy.ts';
+import { isNamed } from './names.ts';
 import type { ImagePins } from './pins.ts';
-import type { ImageStore, StoredImage } from './store.ts';
+import type { ImageStore } from './store.ts';
 
 export type ImageCollectorDeps = {
   readonly store: ImageStore;
@@ -28,6 +29,8 @@ export type ImageCollectorDeps = {
   readonly disk: (signal: AbortSignal) => Promise<DiskUse>;
   /** Images that pods of this node name; undefined while these are not known. */
   readonly wanted: () => Iterable<string> | undefined;
+  /** Images that this node keeps for the pods of other nodes. Default none. */
+  readonly spare?: () => Promise<readonly string[]>;
   /** Default: no image is pinned. */
   readonly pins?: Pick<ImagePins, 'read'> | undefined;
   /** Removes old dead containers, which keep their images in use. */
@@ -151,6 +154,7 @@ export class ImageCollector {
       Promise.all([store.list(inner), store.inUse(inner)]),
     );
     const isPinned = (await pins?.read()) ?? (() => false);
+    const spare = new Set((await this.#deps.spare?.())?.map(canonicalName));
     const nowMs = clock.monotonicMs();
     const seen = new Map<string, Seen>();
     for (const { id } of images) {
@@ -166,10 +170,11 @@ export class ImageCollector {
     this.#pinnedBytes = unused.filter(isPinned).reduce((sum, { sizeBytes }) => sum + sizeBytes, 0);
     return unused
       .filter((image) => !isPinned(image))
-      .map(({ id, sizeBytes }) => ({
-        id,
-        sizeBytes,
-        ...(seen.get(id) ?? { firstSeenMs: nowMs, usedMs: nowMs }),
+      .map((image) => ({
+        id: image.id,
+        sizeBytes: image.sizeBytes,
+        isSpare: isNamed(image, spare),
+        ...(seen.get(image.id) ?? { firstSeenMs: nowMs, usedMs: nowMs }),
       }));
   }
 
@@ -203,8 +208,4 @@ export class ImageCollector {
     this.#last = next.catch(() => {});
     return next;
   }
-}
-
-function isNamed({ id, tags, digests }: StoredImage, names: ReadonlySet<string>): boolean {
-  return names.has(id) || [...tags, ...digests].some((name) => names.has(canonicalName(name)));
 }

@@ -30,6 +30,8 @@ export type ImageUse = {
   readonly firstSeenMs: number;
   /** -1 when no container has used it since this process started. */
   readonly usedMs: number;
+  /** True if the node keeps it for the pods of another node. Default false. */
+  readonly isSpare?: boolean;
 };
 
 /** Bytes to free: down to the low threshold once the high one is reached, else 0. */
@@ -42,20 +44,31 @@ export function bytesToFree(disk: DiskUse, policy: CollectionPolicy): number {
   return Math.max(0, wanted - availableBytes);
 }
 
-/** True if the image has been unused for longer than `unusedMsMax`. */
-export function exceedsMaxAge(
-  { firstSeenMs, usedMs }: ImageUse,
-  options: { readonly nowMs: number; readonly unusedMsMax: number },
-): boolean {
-  return options.nowMs - Math.max(firstSeenMs, usedMs) > options.unusedMsMax;
+/** The free bytes above which `bytesToFree` is 0. It rounds the usage up to a whole percent. */
+export function collectionLevel(policy: CollectionPolicy, capacityBytes: number): number {
+  return (capacityBytes * (101 - policy.highThresholdPercent)) / 100;
 }
 
-/** Removable images, least recently used first, then oldest first. */
+/** True if the image has been unused for longer than `unusedMsMax`. A spare image does not age. */
+export function exceedsMaxAge(
+  { firstSeenMs, usedMs, isSpare }: ImageUse,
+  options: { readonly nowMs: number; readonly unusedMsMax: number },
+): boolean {
+  return !isSpare && options.nowMs - Math.max(firstSeenMs, usedMs) > options.unusedMsMax;
+}
+
+/** Removable images, least recently used first, then oldest first. Spare images come last. */
 export function removalOrder(
   images: readonly ImageUse[],
   options: { readonly nowMs: number; readonly ageMsMin: number },
 ): readonly ImageUse[] {
   return images
     .filter(({ firstSeenMs }) => options.nowMs - firstSeenMs >= options.ageMsMin)
-    .sort((a, b) => a.usedMs - b.usedMs || a.firstSeenMs - b.firstSeenMs || (a.id < b.id ? -1 : 1));
+    .sort(
+      (a, b) =>
+        Number(a.isSpare ?? false) - Number(b.isSpare ?? false) ||
+        a.usedMs - b.usedMs ||
+        a.firstSeenMs - b.firstSeenMs ||
+        (a.id < b.id ? -1 : 1),
+    );
 }

@@ -32,6 +32,7 @@ import type { Keyring } from './keyring.ts';
 import { digestTag, isOnlyMounted, platformTag, pullName } from './names.ts';
 import type { PeerImages } from './peer-images.ts';
 import { type Built, canRun, describeForeign, isNative } from './platforms.ts';
+import type { ImageUser } from './spare-records.ts';
 import type { ImageStore } from './store.ts';
 
 /** Applies when the policy is Always, the image is present, and the registry is unreachable. */
@@ -119,6 +120,8 @@ type SharedPull = {
 type Local = {
   readonly image?: UsableImage;
   readonly foreign?: Extract<ImageOutcome, { kind: 'foreign' }>;
+  /** A spare copy that the pod may not use without asking the registry. */
+  readonly withheld?: UsableImage | undefined;
 };
 
 type PullRequest = {
@@ -155,6 +158,31 @@ export class Images {
     wanted: { readonly image: string; readonly policy: string | undefined },
     how: EnsureOptions,
   ): Promise<ImageOutcome> {
+    const outcome = await this.#provide(pod, wanted, how);
+    if ('image' in outcome) await this.#deps.nodes?.markUsed(outcome.image.id, how.signal);
+    return outcome;
+  }
+
+  /** Pulls a spare image from its registry. The pull takes none of the slots that pods wait for. */
+  async pullFor(user: ImageUser, name: string, signal: AbortSignal): Promise<PullOutcome> {
+    const { keyring, clock } = this.#deps;
+    const { auths } = await keyring.keysFor(user, name, signal);
+    const options = { deadlineMs: PULL_DEADLINE_MS, clock, what: `pulling image ${name}`, signal };
+    const pull = (inner: AbortSignal) =>
+      this.#pull(name, { auths, onProgress: () => {}, signal: inner });
+    return (
+      this.#cachedUnreachable(name) ??
+      withDeadline(pull, options).catch((error: unknown) => {
+        return { kind: 'refused', message: withoutSecrets(messageOf(error), auths) };
+      })
+    );
+  }
+
+  async #provide(
+    pod: Pod,
+    wanted: { readonly image: string; readonly policy: string | undefined },
+    how: EnsureOptions,
+  ): Promise<ImageOutcome> {
     const { image: name } = wanted;
     const policy = wanted.policy || defaultPullPolicy(name);
     if (parseImageName(name) === undefined && !name.startsWith('sha256:')) {
@@ -162,15 +190,17 @@ export class Images {
     }
     const anyArchitecture = isOnlyMounted(pod, name);
     const look = () => this.#look(name, anyArchitecture, how.signal);
-    const { image: local, foreign } = await look();
+    const user = userOf(pod);
+    const lookForPod = () => this.#lookFor(user, { name, anyArchitecture }, how.signal);
+    const { image: local, foreign, withheld } = await lookForPod();
     if (local && policy !== 'Always') return { kind: 'present', image: local };
     if (policy === 'Never') return foreign ?? { kind: 'never' };
     const startedMs = this.#deps.clock.monotonicMs();
-    const { auths, missing } = await this.#deps.keyring.keysFor(pod, name, how.signal);
+    const { auths, missing } = await this.#deps.keyring.keysFor(user, name, how.signal);
     if (missing.length > 0) how.onMissingSecrets(missing);
     const isAlways = policy === 'Always';
     const pull = this.#joinPull({ name, isAlways, anyArchitecture, local, auths }, how);
-    const outcome = await (isAlways ? pull : this.#unlessLoaded(name, pull, look));
+    const outcome = await (isAlways ? pull : this.#unlessLoaded(name, pull, lookForPod));
     if (outcome.kind === 'present') return outcome;
     if (outcome.kind === 'pulled') {
       const { image, foreign: pulled } = await look();
@@ -179,7 +209,9 @@ export class Images {
       return pulled ?? { kind: 'failed', message: `image "${name}" is absent after its pull` };
     }
     const mayFallBack = outcome.kind === 'unreachable' && this.#fallback === 'local';
-    if (mayFallBack && local) return { kind: 'fallback', image: local, message: outcome.message };
+    // During an outage a pod may use the image of any node, and so a spare copy of this node too.
+    const image = local ?? withheld;
+    if (mayFallBack && image) return { kind: 'fallback', image, message: outcome.message };
     if (foreign && (mayFallBack || !isAlways)) return foreign;
     return { kind: 'failed', message: outcome.message };
   }
@@ -345,6 +377,25 @@ export class Images {
     return { kind: 'unreachable', message: unreachable.message };
   }
 
+  /** As `#look`, with the rules for a spare copy that no pod has used yet. */
+  async #lookFor(
+    user: ImageUser,
+    { name, anyArchitecture }: Pick<PullRequest, 'name' | 'anyArchitecture'>,
+    signal: AbortSignal,
+  ): Promise<Local> {
+    const { nodes } = this.#deps;
+    const local = await this.#look(name, anyArchitecture, signal);
+    const localId = (local.image ?? local.foreign?.image)?.id;
+    if (nodes === undefined || localId === undefined) return local;
+    const standing = await nodes.standingOf(localId, user, signal);
+    if (standing === 'withheld') return { withheld: local.image };
+    if (standing === 'usable') return local;
+    // Without the spare copy the pod would get the newest image of the name, so it still does.
+    const options = { which: 'sideloaded', localId, anyArchitecture, prefersNative: true } as const;
+    const newer = await nodes.fetch(name, options, signal);
+    return newer.kind === 'fetched' ? this.#look(name, anyArchitecture, signal) : local;
+  }
+
   async #look(name: string, anyArchitecture: boolean, signal: AbortSignal): Promise<Local> {
     const image = await this.#inspect(name, signal);
     if (image === undefined) return {};
@@ -383,6 +434,11 @@ export function imageIdOf(image: Pick<ImageInfo, 'id' | 'digests'>, runtime: Run
   if (runtime !== 'docker') return digest ?? image.id;
   return digest ? `docker-pullable://${digest}` : `docker://${image.id}`;
 }
+
+const userOf = ({ metadata, spec }: Pod): ImageUser => ({
+  namespace: metadata.namespace ?? 'default',
+  pullSecrets: (spec.imagePullSecrets ?? []).map(({ name = '' }) => name),
+});
 
 const registryOf = (name: string): string => parseImageName(name)?.registry ?? '';
 

@@ -9,7 +9,6 @@ import type { Logger } from '../../../../src/lib/logger.ts';
 import { OutboundError } from '../../../../src/lib/outbound/outbound-error.ts';
 import { withProgramAccess } from '../../../../src/lib/outbound/programs.ts';
 import { DEFAULT_REGISTRY, parseImageName } from '../../../../src/resources/core/pod/image-name.ts';
-import type { Pod } from '../../../common/kinds.ts';
 import type { ObjectSource, RegistryAuth } from '../ports.ts';
 import {
   type Credential,
@@ -19,6 +18,7 @@ import {
   readHelperAnswer,
   readHelpers,
 } from './credentials.ts';
+import type { ImageUser } from './spare-records.ts';
 
 export type KeyringOptions = {
   /** The node's own Docker configuration; read anew for every pull, and may be absent. */
@@ -47,8 +47,8 @@ export class Keyring {
     this.#configPath = options.configPath;
   }
 
-  async keysFor(pod: Pod, image: string, signal: AbortSignal): Promise<Keys> {
-    const { credentials, missing } = this.#ofPod(pod);
+  async keysFor(user: ImageUser, image: string, signal: AbortSignal): Promise<Keys> {
+    const { credentials, missing } = this.#ofUser(user);
     const own = await this.#ownConfig();
     const auths = [
       ...credentialsFor(image, credentials),
@@ -73,11 +73,11 @@ export class Keyring {
     }
   }
 
-  #ofPod({ metadata, spec }: Pod): { credentials: Credential[]; missing: string[] } {
+  #ofUser({ namespace, pullSecrets }: ImageUser): { credentials: Credential[]; missing: string[] } {
     const credentials: Credential[] = [];
     const missing: string[] = [];
-    for (const { name = '' } of spec.imagePullSecrets ?? []) {
-      const data = this.#objects.secret(metadata.namespace ?? 'default', name)?.data;
+    for (const name of pullSecrets) {
+      const data = this.#objects.secret(namespace, name)?.data;
       if (data === undefined) missing.push(name);
       const text = (key: string) => decodeBase64Text(data?.[key]);
       credentials.push(...readCredentials(text('.dockerconfigjson'), 'config.json'));

@@ -1,8 +1,9 @@
 /** The names under which the container runtime knows images. Pure. */
 
 import { NODE_ARCHITECTURES } from '../../../../src/lib/architecture.ts';
-import { DIGEST_TAG } from '../../../../src/resources/core/pod/image-name.ts';
+import { canonicalName, DIGEST_TAG } from '../../../../src/resources/core/pod/image-name.ts';
 import type { Pod } from '../../../common/kinds.ts';
+import type { StoredImage } from './store.ts';
 
 /** The tag of an image that a Bundle carries: a prefix, the image's id, and perhaps its own tag. */
 export const CARRIED_TAG = /:(hub|fleet)-[0-9a-f]{64}(?:-[\w.-]+)?$/;
@@ -33,6 +34,11 @@ export function taggedName(text: string): string {
 /** The reference to pull: without the tag if it has a digest. */
 export function pullName(text: string): string {
   return text.replace(/:[\w][\w.-]*@/, '@');
+}
+
+/** True if one of `names`, which are canonical, is the image's id or one of its names. */
+export function isNamed({ id, tags, digests }: StoredImage, names: ReadonlySet<string>): boolean {
+  return names.has(id) || [...tags, ...digests].some((name) => names.has(canonicalName(name)));
 }
 
 /** The images of all containers and image volumes of a pod. */

@@ -26,6 +26,7 @@ import {
 import { ImagePins, type Pin } from './pins.ts';
 import { type Built, canRun, describeForeign, isNative } from './platforms.ts';
 import { presentLayers } from './present-layers.ts';
+import { type ImageUser, isCopyOf, mayUse, SpareRecords } from './spare-records.ts';
 import type { ImageContent, ImageStore } from './store.ts';
 import { TagTimes } from './tag-times.ts';
 import { Transfer } from './transfer.ts';
@@ -43,6 +44,8 @@ export type Offer = Built & {
   readonly isHandmade: boolean;
   /** Whether the peer has pinned the image. A copy inherits the pin. Release 0.3.0 omits this. */
   readonly isPinned?: boolean;
+  /** True for a spare copy that no pod of that node has used. Default false. */
+  readonly isSpare?: boolean;
   /** Wall time at which the image got the name that was asked for; 0: unknown. */
   readonly sinceMs: number;
 };
@@ -87,6 +90,11 @@ export type FetchOptions = {
   /** The id of the local image with this name. */
   readonly localId?: string | undefined;
   readonly onProgress?: (progress: PullProgress) => void;
+  /** Set for a spare copy, which is not pinned. `prepare` runs before the transfer, and may reject. */
+  readonly spare?: {
+    readonly accepts: (offer: Offer) => boolean;
+    readonly prepare: (choice: Choice) => Promise<void>;
+  };
 };
 
 export type FetchOutcome =
@@ -106,7 +114,7 @@ const UNREAD_MS = 60_000;
 /** A node that sent corrupt content is skipped for this long. */
 const DISTRUST_MS = 10 * 60_000;
 /** A transfer needs three times the image's size: blobs, Docker's unpacked copy, and the image. */
-const COPIES = 3;
+export const TRANSFER_COPIES = 3;
 const FOREIGN_IDS_MAX = 256;
 
 export class PeerImages {
@@ -123,16 +131,18 @@ export class PeerImages {
   /** Serves the blobs of this node's images to other nodes. */
   readonly own: BlobServer;
   readonly pins: ImagePins;
+  readonly spares: SpareRecords;
   /** The blobs of images that arrive from a hub, which may take days. */
   readonly carried: BlobStore;
 
-  /** @param directory holds blobs in transit, the times of tags, and the pins. */
+  /** @param directory holds blobs in transit, the times of tags, the pins and the spares. */
   constructor(deps: PeerImagesDeps, directory: string) {
     this.#deps = deps;
     this.#blobs = new BlobStore(`${directory}/blobs`, deps.clock);
     this.carried = new BlobStore(`${directory}/carried`, deps.clock);
     this.#times = new TagTimes(`${directory}/names.json`);
     this.pins = new ImagePins(`${directory}/pins.json`, () => this.#inferPins());
+    this.spares = new SpareRecords(`${directory}/spares.json`);
     this.own = new BlobServer({ ...deps, blobs: this.#blobs });
   }
 
@@ -183,7 +193,9 @@ export class PeerImages {
     const { configId: id, sizeBytes, taggedMs, architecture } = image;
     const nowMs = this.#deps.clock.nowMs();
     const sinceMs = (await this.#times.since(name, id, nowMs)) ?? taggedMs;
-    const isPinned = (await this.pins.read())(image);
+    const hasPin = (await this.pins.read())(image);
+    const copies = hasPin ? [] : await this.spares.copiesOf(image);
+    const isPinned = hasPin || copies.some(({ inheritsPin }) => inheritsPin);
     const origin = await this.#originOf(image, signal);
     // A Bundle's image counts as sideloaded wherever it came from: no registry knows its tag.
     const isHandmade = origin.isHandmade || CARRIED_TAG.test(name);
@@ -194,14 +206,15 @@ export class PeerImages {
       isHandmade,
       isPinned,
       sinceMs,
+      ...(copies.length > 0 && { isSpare: true }),
       ...(architecture && { architecture }),
     };
   }
 
-  /** Fetches the image from peers. Rejects only when the signal fires. */
+  /** Fetches the image from peers. Rejects only when the signal fires, or as `spare.prepare` does. */
   async fetch(name: string, options: FetchOptions, signal: AbortSignal): Promise<FetchOutcome> {
     const { localId, anyArchitecture = false, prefersNative = false, tag = name } = options;
-    const offers = await this.#offers(name, signal);
+    const offers = await this.#accepted(name, options, signal);
     const takesAny = anyArchitecture && !(prefersNative && offers.some(isNative));
     const choice = chooseOffer(takesAny ? offers : await runnable(offers));
     if (choice === undefined && offers.length > 0) {
@@ -214,6 +227,7 @@ export class PeerImages {
     if (local && (choice.id === local.id || choice.sinceMs <= local.sinceMs))
       return { kind: 'none' };
     if (options.which === 'sideloaded' && !choice.isHandmade) return { kind: 'none' };
+    await options.spare?.prepare(choice);
     const key = `${choice.id} ${tag} ${anyArchitecture}`;
     const running = this.#transfers.get(key) ?? this.#begin(choice, tag, options);
     this.#transfers.set(key, running);
@@ -223,6 +237,42 @@ export class PeerImages {
     // node cannot run. Choose again: another offer may fit.
     const isNews = outcome.kind === 'failed' && !wasKnown && this.#foreign.has(choice.id);
     return isNews ? this.fetch(name, options, signal) : outcome;
+  }
+
+  /**
+   * What the local image means for a pod. `withheld`: it is a spare copy for pods with other
+   * credentials. `sideloaded`: it is a spare copy, so a peer may have got a newer image since.
+   */
+  async standingOf(
+    id: string,
+    user: ImageUser,
+    signal: AbortSignal,
+  ): Promise<'usable' | 'withheld' | 'sideloaded'> {
+    const { image, copies } = await this.#spareCopies(id, signal);
+    if (image === undefined || copies.length === 0 || (await this.pins.read())(image))
+      return 'usable';
+    if (copies.some(({ users }) => users === undefined)) return 'sideloaded';
+    return copies.some((copy) => mayUse(copy, user)) ? 'usable' : 'withheld';
+  }
+
+  /** Call this when a pod uses the image. A spare copy becomes a copy like any other. */
+  async markUsed(id: string, signal: AbortSignal): Promise<void> {
+    const { image, copies } = await this.#spareCopies(id, signal);
+    if (image === undefined || copies.length === 0) return;
+    try {
+      for (const { name, inheritsPin } of copies)
+        if (inheritsPin) await this.pins.add(name, image.configId);
+      await this.spares.edit((all) => all.filter((copy) => !isCopyOf(copy, image)));
+    } catch (error) {
+      // A full disk must not keep the pod from starting. The next container tries again.
+      this.#deps.log.warn({ id, error: messageOf(error) }, 'recording the use of an image failed');
+    }
+  }
+
+  async #spareCopies(id: string, signal: AbortSignal) {
+    const hasAny = (await this.spares.read()).copies.length > 0;
+    const image = hasAny ? await this.#find(id, signal) : undefined;
+    return { image, copies: image ? await this.spares.copiesOf(image) : [] };
   }
 
   /** Pins the images that were just loaded under these names, and records now as their tag time. */
@@ -242,8 +292,8 @@ export class PeerImages {
    */
   async adoptPin(name: string, signal: AbortSignal): Promise<void> {
     const local = await this.offer(name, signal);
-    if (local === undefined || local.isPinned) return;
-    const offers = await this.#offers(name, signal);
+    if (local === undefined || (local.isPinned && !local.isSpare)) return;
+    const offers = await this.offers(name, signal);
     if (offers.some(({ id, isPinned }) => id === local.id && isPinned)) {
       await this.pins.add(name, local.id);
     }
@@ -286,11 +336,8 @@ export class PeerImages {
     }
   }
 
-  async #transfer(
-    choice: Choice,
-    name: string,
-    { onProgress = () => {}, anyArchitecture }: FetchOptions,
-  ): Promise<readonly string[]> {
+  async #transfer(choice: Choice, name: string, options: FetchOptions): Promise<readonly string[]> {
+    const { onProgress = () => {}, anyArchitecture, spare } = options;
     const { store, nodes, clock, log, stopping } = this.#deps;
     const { id, sizeBytes } = choice;
     await this.#checkFreeSpace(choice, stopping);
@@ -300,7 +347,7 @@ export class PeerImages {
         blobs: this.#blobs,
         blobsOf: (node) => nodes.blobsOf(node),
         findNodes: async (image, signal) => {
-          return (await this.#offers(image, signal)).map(({ node }) => node);
+          return (await this.#accepted(image, options, signal)).map(({ node }) => node);
         },
         onCorrupt: (node) => this.#distrusted.set(node, clock.monotonicMs() + DISTRUST_MS),
       },
@@ -327,7 +374,7 @@ export class PeerImages {
       what: `loading image ${name}`,
       signal: stopping,
     });
-    if (choice.isPinned) await this.pins.add(name, id);
+    if (choice.isPinned && spare === undefined) await this.pins.add(name, id);
     await this.#times.note(name, id, choice.sinceMs);
     const transferMs = Math.round(arrivedMs - startedMs);
     const loadMs = Math.round(clock.monotonicMs() - arrivedMs);
@@ -347,8 +394,8 @@ export class PeerImages {
 
   async #checkFreeSpace({ sizeBytes }: Choice, signal: AbortSignal): Promise<void> {
     const { availableBytes } = await this.#deps.disk(signal);
-    if (availableBytes >= COPIES * sizeBytes) return;
-    const text = `the image needs ${COPIES * sizeBytes} bytes of disk during its transfer, and ${availableBytes} are free`;
+    if (availableBytes >= TRANSFER_COPIES * sizeBytes) return;
+    const text = `the image needs ${TRANSFER_COPIES * sizeBytes} bytes of disk during its transfer, and ${availableBytes} are free`;
     throw new SkeinError('store-full', text);
   }
 
@@ -358,15 +405,19 @@ export class PeerImages {
    */
   async #newestTime(name: string, signal: AbortSignal): Promise<number> {
     const names = [...new Set([name, plainName(name)])];
-    const offers = (await Promise.all(names.map((one) => this.#offers(one, signal)))).flat();
+    const offers = (await Promise.all(names.map((one) => this.offers(one, signal)))).flat();
     return Math.max(this.#deps.clock.nowMs(), ...offers.map(({ sinceMs }) => sinceMs + 1));
+  }
+
+  async #accepted(name: string, { spare }: FetchOptions, signal: AbortSignal) {
+    return (await this.offers(name, signal)).filter((offer) => spare?.accepts(offer) ?? true);
   }
 
   /**
    * The peers' offers for the name and for this machine's platform tag of it, without nodes that
    * recently sent corrupt content.
    */
-  async #offers(name: string, signal: AbortSignal): Promise<readonly Offer[]> {
+  async offers(name: string, signal: AbortSignal): Promise<readonly Offer[]> {
     const { nodes, clock } = this.#deps;
     const options = { deadlineMs: ASK_DEADLINE_MS, clock, what: 'asking other nodes', signal };
     const ask = (one: string) =>

@@ -38,6 +38,8 @@ export type NodeActorDeps = {
   readonly devices: Pick<Devices, 'counts'>;
   /** The pressure conditions; undefined before the eviction manager's first observation. */
   readonly pressures: () => readonly Pressure[] | undefined;
+  /** The images of the node's pods, and its spare images. Default none. */
+  readonly neededImages?: () => Promise<readonly string[]>;
   /** Default none: the Node gets no annotation about its space for volumes. */
   readonly volumeSpace?: VolumeSpaceReporter | undefined;
 };
@@ -176,6 +178,7 @@ async function observeNode(
     runtimeVersion: info.version,
     runtime: info,
     images,
+    neededImages: await deps.neededImages?.(),
     devices: deps.devices.counts(),
     pressures: deps.pressures(),
   };

@@ -5,6 +5,7 @@ import { isoSeconds } from '../../../../src/lib/iso-seconds.ts';
 import { writeAmounts } from '../../../../src/resources/common/amounts.ts';
 import { findCondition, isConditionTrue } from '../../../../src/resources/common/conditions.ts';
 import { DECLARED_FEATURES } from '../../../../src/resources/core/declared-features.ts';
+import { canonicalName } from '../../../../src/resources/core/pod/image-name.ts';
 import type { Node, NodeCondition, NodeStatus } from '../../../common/kinds.ts';
 import { LOCAL_VOLUMES, type LocalVolumeReport } from '../../../common/local-volume-report.ts';
 import { PROVIDED_IP_ANNOTATION } from '../../../common/node-addresses.ts';
@@ -39,6 +40,8 @@ export type NodeObservation = {
   /** Default: no resources of device plugins. */
   readonly devices?: DeviceCounts;
   readonly images: readonly ImageSummary[];
+  /** The images that are listed however many the node has. Default none. */
+  readonly neededImages?: readonly string[] | undefined;
   /** The pressure conditions; undefined if not yet known. */
   readonly pressures: readonly Pressure[] | undefined;
   /** Default: the Node does not report its space for volumes. */
@@ -159,7 +162,7 @@ export function nodeStatus(
       })),
     }),
     declaredFeatures: [...DECLARED_FEATURES],
-    images: statusImages(observation.images),
+    images: statusImages(observation),
     conditions: conditions(observation, context),
   };
 }
@@ -254,13 +257,24 @@ function pressure(
   };
 }
 
-/** The largest images first, as the scheduler reads them. */
-function statusImages(images: readonly ImageSummary[]): NonNullable<NodeStatus['images']> {
+/**
+ * The largest images first, as a kubelet lists them. Needed images and names are listed beyond the
+ * limits, because the scheduler and the leader read from this list which nodes have an image.
+ */
+function statusImages({
+  images,
+  neededImages,
+}: NodeObservation): NonNullable<NodeStatus['images']> {
+  const needed = new Set([...new Set(neededImages)].map(canonicalName));
+  const isNeeded = (name: string) => needed.has(canonicalName(name));
   return images
     .filter(({ names }) => names.length > 0)
     .sort((a, b) => b.sizeBytes - a.sizeBytes || (a.id < b.id ? -1 : 1))
-    .slice(0, IMAGES_MAX)
-    .map(({ names, sizeBytes }) => ({ names: names.slice(0, NAMES_MAX), sizeBytes }));
+    .filter(({ names }, at) => at < IMAGES_MAX || names.some(isNeeded))
+    .map(({ names, sizeBytes }) => ({
+      names: names.filter((name, at) => at < NAMES_MAX || isNeeded(name)),
+      sizeBytes,
+    }));
 }
 
 function plain(value: unknown): unknown {

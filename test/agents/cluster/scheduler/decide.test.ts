@@ -321,6 +321,27 @@ function withImage(one: Node, name: string): Node {
   return { ...one, status: { ...one.status, images: [{ names: [name], sizeBytes: 900_000_000 }] } };
 }
 
+t.test("scheduler: a lost node's pod goes to the node that has all its images", async (t) => {
+  const holding = (name: string, ...names: string[]): Node => {
+    const images = names.map((one) => ({ names: [one], sizeBytes: 1_000_000 }));
+    return { ...node(name), status: { ...node(name).status, images } };
+  };
+  const taints = [{ key: 'node.kubernetes.io/unreachable', effect: 'NoSchedule' }];
+  const all = ['app:1', 'init:1', 'model:1'];
+  const first = { ...holding('a', ...all), spec: { taints } };
+  const conditions = [{ type: 'Ready', status: 'Unknown' }];
+  const lost = { ...first, status: { ...first.status, conditions } };
+  const incoming = pod('p', {
+    initContainers: [{ name: 'init', image: 'init:1' }],
+    containers: [{ name: 'c', image: 'docker.io/library/app:1' }],
+    volumes: [{ name: 'model', image: { reference: 'model:1' } }],
+  });
+  const pods = [on('c', pod('q'))];
+  const others = [holding('b', 'app:1', 'init:1'), holding('c', ...all)];
+  t.match(place(incoming, { nodes: [lost, ...others], pods }), { node: 'c' });
+  t.match(place(incoming, { nodes: [first, ...others], pods }), { node: 'b' }, 'else the emptier');
+});
+
 t.test('scheduler: prefers', async (t) => {
   for (const { name, incoming, world, node: wanted } of CHOICES) {
     t.match(place(incoming, world), { kind: 'fits', node: wanted }, name);

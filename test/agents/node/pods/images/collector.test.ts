@@ -6,6 +6,7 @@ import {
   bytesToFree,
   COLLECTION_DEFAULTS,
   type CollectionPolicy,
+  collectionLevel,
   removalOrder,
 } from '../../../../../agents/node/pods/images/gc-policy.ts';
 import { silentLogger } from '../../../../../src/lib/logger.ts';
@@ -23,6 +24,7 @@ class Machine {
   readonly events: string[] = [];
   wanted: string[] | undefined = [];
   pinned = '';
+  spare: string[] = [];
   otherBytes = 0;
   /** The part of `otherBytes` that kept logs take. */
   logBytes = 0;
@@ -36,6 +38,7 @@ class Machine {
       clock,
       log: silentLogger,
       wanted: () => this.wanted,
+      spare: async () => this.spare,
       pins: {
         read:
           async () =>
@@ -209,4 +212,31 @@ t.test('images: kept logs go before an image, and only then', async (t) => {
   machine.wanted = [];
   await machine.collector.collect(never);
   t.same([machine.logBytes, await machine.names()], [5 * MB, ['a:1']]);
+});
+
+t.test(
+  'images: a spare image does not age, and is the last to go when the disk fills',
+  async (t) => {
+    const machine = new Machine({ unusedMsMax: 600_000 });
+    machine.spare = ['docker.io/library/spare:1'];
+    await machine.with('spare:1', 'old:1');
+    machine.clock.advance(700_000);
+    await machine.with('new:1');
+    t.strictSame(await machine.names(), ['spare:1', 'new:1']);
+    machine.clock.advance(200_000);
+    machine.otherBytes = 66 * MB;
+    await machine.collector.collect(never);
+    t.strictSame(await machine.names(), ['spare:1']);
+    await machine.collector.collectNow(never);
+    t.strictSame(await machine.names(), [], 'disk pressure wins');
+  },
+);
+
+t.test('images: nothing is collected above the level that a spare image must leave', async (t) => {
+  const property = fc.property(fc.integer({ min: 1, max: 100 }), (highThresholdPercent) => {
+    const policy = { ...COLLECTION_DEFAULTS, highThresholdPercent, lowThresholdPercent: 0 };
+    const availableBytes = collectionLevel(policy, MB);
+    return bytesToFree({ capacityBytes: MB, availableBytes }, policy) === 0;
+  });
+  t.doesNotThrow(() => fc.assert(property));
 });

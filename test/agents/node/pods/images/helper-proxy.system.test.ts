@@ -7,7 +7,6 @@ import { silentLogger } from '../../../../../src/lib/logger.ts';
 import { behindCompanyProxy, OUTSIDE, PROXY_PASSWORD } from '../../../../support/company-proxy.ts';
 import { scratch } from '../../../../support/data-dir.ts';
 import { serveTls } from '../../../../support/outbound.ts';
-import { pod } from '../support/records.ts';
 
 t.test("credential helper: it gets Skein's proxy and CAs, and a failed hop is named", async (t) => {
   const proxy = await behindCompanyProxy(t);
@@ -27,7 +26,13 @@ t.test("credential helper: it gets Skein's proxy and CAs, and a failed hop is na
   const log = { ...silentLogger, warn: (facts: object) => void warnings.push(facts) };
   const keyring = new Keyring({ objects: {} as never, log }, { configPath });
   const auths = async () =>
-    (await keyring.keysFor(pod(), 'a.test/app:1', new AbortController().signal)).auths;
+    (
+      await keyring.keysFor(
+        { namespace: 'default', pullSecrets: [] },
+        'a.test/app:1',
+        new AbortController().signal,
+      )
+    ).auths;
 
   t.match(await auths(), [{ username: 'me', password: 'cloud-token' }]);
   t.notOk(PROXY_PASSWORD.test(await readFile(`${folder}/env`, 'utf8')), 'no password');

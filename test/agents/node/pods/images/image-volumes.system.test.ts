@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import { Readable } from 'node:stream';
 import t, { type Test } from 'tap';
 import type { Pod } from '../../../../../agents/common/kinds.ts';
-import { nodefsLevel, readThreshold } from '../../../../../agents/node/pods/eviction/thresholds.ts';
+import { diskLevel, readThreshold } from '../../../../../agents/node/pods/eviction/thresholds.ts';
 import { ImageVolumes } from '../../../../../agents/node/pods/images/image-volumes.ts';
 import { systemMounter } from '../../../../../agents/node/pods/volumes/mounter.ts';
 import { buildImageArchive } from '../../../../../src/lab/image-archive.ts';
@@ -50,7 +50,7 @@ t.test('image volumes: an extraction leaves the reserved space free', async (t) 
       },
       nodeName: 'n1',
       reservedBytes: (capacityBytes) =>
-        nodefsLevel([{ ...readThreshold('nodefs.available<50%'), graceMs: 0 }], capacityBytes),
+        diskLevel([{ ...readThreshold('nodefs.available<50%'), graceMs: 0 }], capacityBytes),
     },
     root,
   );

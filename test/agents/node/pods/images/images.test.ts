@@ -55,6 +55,8 @@ class World {
     };
     const keyring = { keysFor: async () => ({ auths: this.auths, missing: [] }) };
     const nodes = {
+      standingOf: async () => 'usable',
+      markUsed: async () => {},
       fetch: async (name: string, how: FetchOptions) => {
         const fetched = this.neighbours(how);
         if (fetched.kind === 'fetched') this.add(name.replace('@sha256:', ':sha256-'));

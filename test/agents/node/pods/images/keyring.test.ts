@@ -4,7 +4,6 @@ import { Keyring } from '../../../../../agents/node/pods/images/keyring.ts';
 import { silentLogger } from '../../../../../src/lib/logger.ts';
 import { savedForms } from '../../../../support/saved-forms.ts';
 import { testdir } from '../../../../support/testdir.ts';
-import { pod } from '../support/records.ts';
 
 t.test("keyring: the node's config.json is read as saved, or warned of", async (t) => {
   const configPath = `${testdir(t)}/config.json`;
@@ -12,7 +11,13 @@ t.test("keyring: the node's config.json is read as saved, or warned of", async (
   const log = { ...silentLogger, warn: (facts: object) => void warnings.push(facts) };
   const keyring = new Keyring({ objects: {} as never, log }, { configPath });
   const auths = async () =>
-    (await keyring.keysFor(pod(), 'a.test/app:1', new AbortController().signal)).auths;
+    (
+      await keyring.keysFor(
+        { namespace: 'default', pullSecrets: [] },
+        'a.test/app:1',
+        new AbortController().signal,
+      )
+    ).auths;
   t.strictSame(await auths(), [], 'no file');
   const text = '{"auths": {\n"a.test": {"username": "me", "password": "hush"}}}';
   for (const [name, bytes] of savedForms(text)) {

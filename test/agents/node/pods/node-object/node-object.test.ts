@@ -161,3 +161,15 @@ t.test('node: the status has runtime handlers, features and swap', async (t) => 
   const nodeInfo = { ...without.nodeInfo, swap: null };
   t.strictSame(nodeStatusPatch(status, without), { status: { nodeInfo } });
 });
+
+t.test('node: a needed image is listed, however small it is', async (t) => {
+  const images = Array.from({ length: 60 }, (_, at) => ({
+    id: `sha256:${at}`,
+    names: [...'abcdefg'].map((tag) => `app${at}:${tag}`),
+    sizeBytes: 100 - at,
+  }));
+  const sight = { ...SIGHT, images, neededImages: ['docker.io/library/app58:g'] };
+  const listed = nodeStatus(IDENTITY, sight, { previous: undefined, nowMs: 0 }).images;
+  t.equal(listed?.length, 51);
+  t.equal(listed?.at(-1)?.names?.at(-1), 'app58:g');
+});
