@@ -1,7 +1,7 @@
 /** Decides for one place whether a stand-in starts, and which of its pods end. Pure. */
 
 import { findCondition } from '../../../src/resources/common/conditions.ts';
-import { isHostUp } from '../../common/host-state.ts';
+import { isHostUp, lacksPodNetwork } from '../../common/host-state.ts';
 import type { Node, Pod } from '../../common/kinds.ts';
 import { isAway } from '../../common/stand-ins.ts';
 import { deadlineStartMs } from '../../common/times.ts';
@@ -25,10 +25,15 @@ export type PlaceDecision =
 
 const UNCHANGED = { kind: 'end', pods: [], againMs: Infinity } as const satisfies PlaceDecision;
 
+/** False if clients cannot count on the node's pods, even on those that pass their own probes. */
+export function canServe(node: Pick<Node, 'status'>): boolean {
+  return isHostUp(node) && !lacksPodNetwork(node);
+}
+
 export function decidePlace(place: Place, inputs: PlaceInputs): PlaceDecision {
   const { nodeOf, mayHaveStandIn } = inputs;
   // Only the node tells whether a pod can serve: the pod is marked as not ready a moment later.
-  const able = place.filter((pod) => !pod.spec.nodeName || isHostUp(nodeOf(pod) ?? {}));
+  const able = place.filter((pod) => !pod.spec.nodeName || canServe(nodeOf(pod) ?? {}));
   const [first] = able;
   if (first === undefined) {
     const original = place.at(-1) ?? place[0];

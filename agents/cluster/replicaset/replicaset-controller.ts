@@ -20,6 +20,7 @@ import { type PodOwnersWork, podOwnersController } from '../common/pod-owners.ts
 import { isPodActive, isPodFinished, podFromTemplate } from '../common/pods.ts';
 import { RejectionStreaks, rejectionBackoffMs } from '../common/rejections.ts';
 import { nameHash } from '../common/revisions.ts';
+import { isMoving } from '../common/stand-in-rule.ts';
 import { decideReplicas, decideStatus, oldFinishedPods } from './decide-replicaset.ts';
 import { REPLICA_SETS, REPLICATION_CONTROLLERS, type ReplicaKind } from './replica-kinds.ts';
 import { NO_PLAN, type StandInOptions, StandIns } from './stand-ins.ts';
@@ -146,7 +147,8 @@ class ReplicaController implements PodOwnersWork<ReplicaSet> {
     const waits = [...waiting, ...standIns].map(waitMs);
     return {
       failure: failure ?? notDeleted,
-      refusal,
+      // A move that finds no room is simply given up, and the ReplicaSet lacks nothing.
+      refusal: originals.every(isMoving) ? undefined : refusal,
       retryInMs: waits.reduce(
         (a, b) => Math.min(a, b),
         Math.min(plan.againMs, refusal ? STAND_IN_RETRY_MS : Infinity),

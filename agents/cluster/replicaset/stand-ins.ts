@@ -4,7 +4,7 @@ import { keyOf } from '../../../src/client/keys.ts';
 import type { ReconcilerWatch } from '../../../src/client/reconciler.ts';
 import type { InformerEvent } from '../../../src/client/types.ts';
 import type { Steps } from '../../../src/lib/event-loop/time-budget.ts';
-import { isHostUp, isNodeReady } from '../../common/host-state.ts';
+import { isNodeReady } from '../../common/host-state.ts';
 import type { Node, Pod, ReplicaSet } from '../../common/kinds.ts';
 import { controllerOf } from '../../common/owners.ts';
 import { areMostNodesLost, isAway } from '../../common/stand-ins.ts';
@@ -13,7 +13,7 @@ import { ownedBy } from '../common/owner-index.ts';
 import type { Place } from '../common/places.ts';
 import { addNodeIndex, podsOn } from '../common/pod-index.ts';
 import { isMoving, mayHaveStandIn, VOLUME_CACHES } from '../common/stand-in-rule.ts';
-import { decidePlace } from './decide-place.ts';
+import { canServe, decidePlace } from './decide-place.ts';
 
 export type StandInOptions = {
   /** The setting `--stand-ins`. Default true. */
@@ -61,7 +61,7 @@ export class StandIns {
         kind: 'Deployment',
         keys: (deployment) =>
           ownedBy(client.informer('ReplicaSet'), deployment).map(keyOf).toArray(),
-        filter: (event) => this.#outage().away.size > 0 && changesSpec(event),
+        filter: (event) => changesSpec(event) && this.#outage().away.size > 0,
         since: 'now',
       },
       ...VOLUME_CACHES,
@@ -125,7 +125,7 @@ export class StandIns {
 function changesState(event: InformerEvent<Node>): boolean {
   if (event.type !== 'modified') return true;
   const { object, previous } = event;
-  return [isAway, isHostUp, isNodeReady].some((holds) => holds(object) !== holds(previous));
+  return [isAway, canServe, isNodeReady].some((holds) => holds(object) !== holds(previous));
 }
 
 function changesSpec(event: InformerEvent<Pick<Pod, 'metadata'>>): boolean {

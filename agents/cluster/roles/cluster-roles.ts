@@ -240,6 +240,12 @@ export const CLUSTER_ROLES: Readonly<Record<string, DefaultRole>> = {
   },
   'system:skein:volume-scheduler': { rules: 'list,watch skein.io replicatedvolumes' },
   'system:skein:runtime-scheduler': { rules: 'list,watch node.k8s.io runtimeclasses' },
+  // A role of its own, because no ReplicaSet would work if an administrator had frozen a role without these rules.
+  'system:skein:stand-in-planner': {
+    rules: `
+      list,watch apps deployments
+      list,watch core nodes,persistentvolumeclaims,persistentvolumes`,
+  },
   'system:skein:pod-range-allocator': { rules: 'list,watch,patch skein.io podranges' },
   'system:node-proxier': {
     rules: `
@@ -317,6 +323,7 @@ export const CLUSTER_BINDINGS: Readonly<Record<string, readonly string[]>> = {
   'system:skein:volume-scheduler': ['User:system:kube-scheduler'],
   'system:skein:runtime-scheduler': ['User:system:kube-scheduler'],
   'system:node': [],
+  'system:skein:stand-in-planner': ['kube-system/replicaset-controller'],
   'system:skein:pod-range-allocator': ['kube-system/node-controller'],
   'system:service-account-issuer-discovery': ['Group:system:serviceaccounts'],
   'system:cluster-trust-bundle-discovery': ['Group:system:serviceaccounts'],

@@ -362,11 +362,7 @@ export const OWN_ROLES: Readonly<Record<string, string>> = {
     patch core persistentvolumeclaims
     list,watch,patch core persistentvolumes
     list,watch,patch storage.k8s.io volumeattributesclasses`,
-  // Nodes, Deployments and volumes decide which pods get a stand-in.
-  'replicaset-controller': `
-    ${ASKS_FOR_PODS}
-    list,watch apps deployments
-    list,watch core nodes,persistentvolumeclaims,persistentvolumes`,
+  'replicaset-controller': ASKS_FOR_PODS,
   'replication-controller': ASKS_FOR_PODS,
   'resource-claim-controller': `
     list,watch resource.k8s.io resourceclaimtemplates`,

@@ -109,7 +109,7 @@ export const clusterMutants: readonly Mutant[] = [
     ['common/stand-ins.ts', 'return !isHostUp(node) &&', 'return !isNodeReady(node) &&'],
     [
       'cluster/replicaset/decide-place.ts',
-      'isHostUp(nodeOf(pod) ?? {})',
+      'canServe(nodeOf(pod) ?? {})',
       '!isAway(nodeOf(pod) ?? { spec: {} })',
     ],
   ),

@@ -14,6 +14,7 @@ import { MOVING_TO } from '../../common/stand-in-rule.ts';
 import { ReadySnapshot } from '../ready-snapshot.ts';
 import { subject } from '../refuse-pod.ts';
 import { judgeMove, MOVE_TRIED_AT, type MoveVerdict } from './decide-move.ts';
+import { takesPods } from './returns.ts';
 
 export type Move = {
   readonly replicaSet: ReplicaSet;
@@ -22,7 +23,10 @@ export type Move = {
   readonly beganMs: number;
 };
 
-const NODE_FAILED: MoveVerdict = { kind: 'give-up', why: 'one of the two nodes is not ready' };
+const NODE_FAILED: MoveVerdict = {
+  kind: 'give-up',
+  why: 'one of the two nodes has failed or is cordoned',
+};
 
 export function zoneOf({ client }: ControllerContext, node: string): string | undefined {
   return ReadySnapshot.of(client).snapshot.node(node)?.zone;
@@ -49,10 +53,11 @@ export async function continueMove(
   const place = places.find(([first]) => first.metadata.uid === move.pod.metadata.uid);
   if (place === undefined) return 'moved';
   const [original, standIn] = place;
-  const hasFailedNode = place.some(
-    ({ spec: { nodeName: name } }) =>
-      name && !isNodeReady(client.informer('Node').get({ name }) ?? {}),
-  );
+  const hasFailedNode = place.some(({ spec: { nodeName: name } }) => {
+    if (!name) return false;
+    const node = client.informer('Node').get({ name });
+    return node === undefined || !(name === original.spec.nodeName ? isNodeReady : takesPods)(node);
+  });
   const verdict = hasFailedNode
     ? NODE_FAILED
     : judgeMove({

@@ -45,7 +45,7 @@ export class Returns {
 }
 
 /** The taints with this prefix follow the node's conditions. The scheduler's filters judge the others. */
-function takesPods(node: Node): boolean {
+export function takesPods(node: Node): boolean {
   const isTainted = node.spec.taints?.some(({ key }) => key.startsWith('node.kubernetes.io/'));
   return isNodeReady(node) && node.spec.unschedulable !== true && isTainted !== true;
 }

@@ -57,33 +57,43 @@ class Spreader {
   readonly #candidates = new Set<string>();
   /** By namespace, the candidates that wait for a change of a Deployment or a budget there. */
   readonly #blocked = new Map<string, Set<string>>();
+  /** The candidates of which a move has failed since the last return. They get one more attempt. */
+  readonly #setBack = new Set<string>();
   #move: Move | undefined;
 
   constructor(context: ControllerContext, isOn: boolean) {
     this.#context = context;
     this.#isOn = isOn;
-    const unblocking = {
-      keys: () => [STEP],
-      filter: (event: InformerEvent<KubeObject>) => this.#unblock(event.key.namespace ?? ''),
-      since: 'now',
-    } as const;
+    // The name of a ReplicaSet begins with that of its Deployment. Any budget may select its pods.
+    const unblocking = (byName: boolean) =>
+      ({
+        keys: () => [STEP],
+        filter: ({ key }: InformerEvent<KubeObject>) =>
+          this.#unblock(key.namespace ?? '', byName ? formatKey(key) : ''),
+        since: 'now',
+      }) as const;
     this.watches = [
       { kind: 'Node', keys: () => [STEP], filter: (event) => isOn && this.#observe(event) },
       { kind: 'Pod', keys: OWN_KEY, prefilter: [MOVING_TO] },
-      { kind: 'ReplicaSet', ...unblocking },
-      { kind: 'Deployment', ...unblocking },
-      { kind: 'PodDisruptionBudget', ...unblocking },
+      { kind: 'ReplicaSet', ...unblocking(true) },
+      { kind: 'Deployment', ...unblocking(true) },
+      { kind: 'PodDisruptionBudget', ...unblocking(false) },
       ...VOLUME_CACHES,
     ];
   }
 
   async step(): Promise<ReconcileResult> {
     const { hasNews, nextInMs } = this.#returns.ripen(this.#context.clock.monotonicMs());
-    if (hasNews) await runInSharedBudget(this.#context, this.#findCandidates());
+    if (hasNews) {
+      this.#setBack.clear();
+      await runInSharedBudget(this.#context, this.#findCandidates());
+    }
     if (this.#move !== undefined) {
       const outcome = await continueMove(this.#context, this.#move);
       if (outcome === 'under-way') return { kind: 'again', afterMs: MOVE_POLL_MS };
-      if (outcome === 'moved') this.#candidates.add(keyOf(this.#move.replicaSet));
+      const done = keyOf(this.#move.replicaSet);
+      if (outcome === 'moved') this.#candidates.add(done);
+      else this.#maybeRetry(done);
       this.#move = undefined;
     }
     const [key] = this.#candidates;
@@ -91,7 +101,12 @@ class Spreader {
       return nextInMs === Infinity ? DONE : { kind: 'again', afterMs: nextInMs };
     this.#candidates.delete(key);
     const replicaSet = this.#context.client.informer('ReplicaSet').get(parseKey(key));
-    if (replicaSet !== undefined) await this.#maybeBeginMove(replicaSet);
+    try {
+      if (replicaSet !== undefined) await this.#maybeBeginMove(replicaSet);
+    } catch (error) {
+      this.#maybeRetry(key);
+      throw error;
+    }
     return { kind: 'again', afterMs: 0 };
   }
 
@@ -116,15 +131,29 @@ class Spreader {
     return this.#returns.observe(event.key.name, node, now);
   }
 
+  /** A workload whose new pods keep failing must not hold up the others with each of its pods. */
+  #maybeRetry(key: string): void {
+    if (!this.#setBack.has(key)) this.#candidates.add(key);
+    this.#setBack.add(key);
+  }
+
   #block(replicaSet: ReplicaSet): void {
     const { namespace = '' } = replicaSet.metadata;
     const blocked = this.#blocked.get(namespace) ?? new Set();
     this.#blocked.set(namespace, blocked.add(keyOf(replicaSet)));
   }
 
-  #unblock(namespace: string): boolean {
-    for (const key of this.#blocked.get(namespace) ?? []) this.#candidates.add(key);
-    return this.#blocked.delete(namespace);
+  /** Makes candidates of the namespace's blocked keys with the prefix. True if there are any. */
+  #unblock(namespace: string, prefix: string): boolean {
+    const blocked = this.#blocked.get(namespace);
+    if (blocked === undefined) return false;
+    const keys = [...blocked].filter((key) => key.startsWith(prefix));
+    for (const key of keys) {
+      blocked.delete(key);
+      this.#candidates.add(key);
+    }
+    if (blocked.size === 0) this.#blocked.delete(namespace);
+    return keys.length > 0;
   }
 
   *#findCandidates(): Steps<void> {
@@ -142,8 +171,11 @@ class Spreader {
     const context = this.#context;
     const { client, clock } = context;
     const pods = (await ownedPods(context, replicaSet)).filter(isPodActive);
-    if (pods[0] === undefined || !mayHaveStandIn(client, pods[0], this.#isOn)) return;
-    if (!this.#isSettled(replicaSet, pods)) return this.#block(replicaSet);
+    const [sample] = pods;
+    if (sample === undefined || !mayHaveStandIn(client, sample, this.#isOn)) return;
+    if (!this.#isSettled(replicaSet, pods) || blockingBudgets(client, [sample]).length > 0) {
+      return this.#block(replicaSet);
+    }
     const chosen = chooseMove({
       pods,
       zoneOf: (node) => zoneOf(context, node),
@@ -151,8 +183,7 @@ class Spreader {
       returnedMs: this.#returns.returnedMs,
       nowMs: clock.nowMs(),
     });
-    if (chosen === undefined) return;
-    if (blockingBudgets(client, [chosen.pod]).length > 0) return this.#block(replicaSet);
+    if (chosen === undefined || !mayHaveStandIn(client, chosen.pod, this.#isOn)) return;
     await beginMove(context, chosen.pod, chosen.target);
     this.#move = { replicaSet, pod: chosen.pod, beganMs: clock.monotonicMs() };
   }

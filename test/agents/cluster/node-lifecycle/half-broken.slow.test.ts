@@ -22,7 +22,8 @@ async function start(t: Test) {
   presences.set(WORKING, ...NAMES);
   const nodeLifecycle = { defaultTolerationSeconds: TOLERATION_SECONDS, liveness: presences };
   const cluster = await TestCluster.start({
-    agents: { nodeLifecycle },
+    // Stand-ins would hide when a pod is evicted.
+    agents: { nodeLifecycle, standIns: { isOn: false } },
     tolerationSeconds: TOLERATION_SECONDS,
   });
   const nodes = new FakeNodes(cluster);

@@ -67,7 +67,9 @@ async function start(t: Test, ...agents: string[]) {
   const probeHost = async (name: string) => answering.has(name);
   const presences = new Presences();
   const nodeLifecycle = { defaultTolerationSeconds: 5, probeHost, liveness: presences };
-  const cluster = await TestCluster.start({ agents: { nodeLifecycle }, tolerationSeconds: 5 });
+  // Stand-ins would hide when a pod is evicted.
+  const options = { nodeLifecycle, standIns: { isOn: false } };
+  const cluster = await TestCluster.start({ agents: options, tolerationSeconds: 5 });
   const nodes = new FakeNodes(cluster);
   const hearts = new Hearts(cluster);
   t.teardown(async () => {

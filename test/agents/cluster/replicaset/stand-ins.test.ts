@@ -109,6 +109,23 @@ t.test('stand-ins: a lost pod that still shows Ready does not end its stand-in',
   t.equal(outage.pods().length, 2);
 });
 
+t.test('stand-ins: one stays while its original is cut off from the pod network', async (t) => {
+  const { outage, cluster, original } = await withStandIn(t);
+  const setUnavailable = async (status: string) => {
+    const body = { status: { conditions: [{ type: 'NetworkUnavailable', status }] } };
+    const patch = { type: 'strategic', body } as const;
+    await cluster.client.patch('Node', { name: 'a' }, patch, { subresource: 'status' });
+  };
+  await outage.bringBack('a');
+  await setUnavailable('True');
+  await outage.nodes.setReady(original, true);
+  await cluster.pass(200);
+  t.equal(outage.pods().length, 2);
+  await setUnavailable('False');
+  await cluster.pass(200);
+  t.strictSame(outage.readyOn(), ['a']);
+});
+
 t.test('stand-ins: none starts while only the Skein process is down', async (t) => {
   const { outage, cluster } = await oneReplica(t);
   await outage.loseProcess('a');

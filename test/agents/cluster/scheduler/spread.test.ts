@@ -126,6 +126,19 @@ t.test('spread: a new pod that never gets ready is given up, and tried no more',
   t.has(seen, { created: 2, leastReady: 2 }, 'one attempt for each pod');
 });
 
+t.test('spread: a move whose target is cordoned is given up, and another follows', async (t) => {
+  const { outage, cluster, seen, after } = await crowded(t, [app('web')]);
+  outage.nodes.startMs = 1000;
+  await after(STEADY_MS, 200);
+  const [first = ''] = outage
+    .pods()
+    .flatMap(({ spec }) => (spec.nodeName === 'a' ? [] : spec.nodeName));
+  await outage.cordon(first, true);
+  await cluster.pass(3000);
+  t.strictSame(outage.readyOn(), ['a', first === 'b' ? 'c' : 'b']);
+  t.has(seen, { created: 2, leastReady: 2 });
+});
+
 t.test('spread: a new leader ends the move of the old one', async (t) => {
   const { outage, cluster, after } = await crowded(t, [app('web')], { also: [] });
   outage.nodes.becomesReady = () => false;

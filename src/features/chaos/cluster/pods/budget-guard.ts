@@ -63,10 +63,12 @@ export class BudgetGuard {
     const { namespace = '' } = budget.metadata;
     const pods = yield* collect(
       candidatePods(this.#world.pods, namespace, selector?.matchLabels),
-      (pod) => matchesLabelSelector(selector, pod.metadata.labels) && this.#isHealthy(budget, pod),
+      (pod) => matchesLabelSelector(selector, pod.metadata.labels),
     );
     // A pod and its stand-in count once, as they do in the budget's status.
-    const healthy = placesOf(pods).length;
+    const healthy = placesOf(pods).filter((place) =>
+      place.some((pod) => this.#isHealthy(budget, pod)),
+    ).length;
     this.#healthy.set(keyOf(budget), healthy);
     return healthy;
   }
