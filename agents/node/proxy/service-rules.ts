@@ -135,19 +135,24 @@ function pickerOf(
   return picker;
 }
 
-/** Session affinity: a set of clients per backend, shared by the port's frontends. */
+/**
+ * Session affinity: a set of clients for each pod, which all ports and frontends of the Service
+ * share. kube-proxy has a set for each port, and so sends one client to different pods.
+ */
 function addAffinity(model: ServicePortModel, { traffic, backends }: Route, parts: Parts): string {
   const { ip, address } = SYNTAX[model.family];
   const prefix = `affinity/${shortName(model.id)}`;
+  const service = shortName(model.id.split('/', 2).join('/'));
   const timeout = `${model.affinitySeconds}s`;
   // The kernel limits the set to 65,535 clients. With an explicit `size` it would preallocate for them.
   const definition = `{ type ${address}; flags dynamic,timeout; timeout ${timeout}; }`;
   const known: string[] = [];
   const random: string[] = [];
   for (const [index, backend] of backends.entries()) {
-    const target = `${prefix}/${backend.ip.replaceAll(':', '_')}/${backend.port}`;
+    const pod = backend.ip.replaceAll(':', '_');
+    const target = `${prefix}/${pod}/${backend.port}`;
     // The timeout is part of the name, so that changing it creates a new set.
-    const clients = `${target}/${timeout}`;
+    const clients = `affinity/${service}/${pod}/${timeout}`;
     const dnat = `meta l4proto ${model.protocol} dnat to ${joinHostPort(backend.ip, backend.port)}`;
     parts.sets.push({ name: clients, definition });
     // Two rules: `update` ends its rule when the set is full.

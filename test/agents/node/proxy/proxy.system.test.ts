@@ -122,6 +122,26 @@ t.test('proxy: a client with affinity stays with its backend until it leaves', a
   t.equal(await hosts.ask('client', IP, 80), others[0]?.label);
 });
 
+t.test('proxy: a client with affinity reaches one pod on all ports of a Service', async (t) => {
+  const { hosts, one, two } = await cluster();
+  t.teardown(() => hosts.end());
+  for (const label of ['one', 'two']) await hosts.serve(label, 8081);
+  // With a choice for each port, all of them would agree once in 4096 runs.
+  const ports = Array.from({ length: 13 }, (_, at) => ({ name: `p${at}`, port: 80 + at }));
+  const sticky = service('web', IP, { port: 80 }, { sessionAffinity: 'ClientIP', ports });
+  const places = [
+    { ip: one, node: 'a' },
+    { ip: two, node: 'b' },
+  ];
+  const targets = ports.map(({ name, port }) => ({ name, port: 8080 + (port % 2) }));
+  const slices = [{ ...slice('web', places), ports: targets }];
+  await hosts.act('a', { do: 'cluster', services: [sticky], slices });
+  await hosts.addPod('a', 'client');
+  const reached = new Set<string>();
+  for (const { port } of ports) reached.add(await hosts.ask('client', IP, port));
+  t.match([...reached].join(), /^(one|two)$/);
+});
+
 t.test('proxy: host ports lead to the pod, and end with it', async (t) => {
   const { hosts } = await cluster();
   t.teardown(() => hosts.end());
