@@ -95,16 +95,23 @@ export function isExcluded({ metadata }: Node): boolean {
 export const isWeighted = ({ metadata }: EndpointSlice): boolean =>
   metadata.annotations?.[WEIGHT_ANNOTATION] !== undefined;
 
-/** The nodes with an endpoint of this family that is ready, or terminating and still serving. */
+/**
+ * The nodes with an endpoint of this family. A `serving` endpoint is ready, or terminates and still
+ * serves.
+ */
 export function nodesWithEndpoints(
   slices: readonly EndpointSlice[],
   family: IpFamily,
+  state: 'serving' | 'ready' = 'serving',
 ): ReadonlySet<string | undefined> {
-  const serving = slices
+  const found = slices
     .filter((slice) => !isWeighted(slice))
     .flatMap(({ addressType, endpoints }) => (addressType === family ? (endpoints ?? []) : []))
-    .filter(({ conditions }) => (conditions?.ready ?? true) || conditions?.serving);
-  return new Set(serving.map(({ nodeName }) => nodeName));
+    .filter(
+      ({ conditions }) =>
+        (conditions?.ready ?? true) || (state === 'serving' && conditions?.serving),
+    );
+  return new Set(found.map(({ nodeName }) => nodeName));
 }
 
 /** The key of the slice's Service, if it has one. */

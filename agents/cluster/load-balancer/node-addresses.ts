@@ -1,7 +1,7 @@
 /** Gives a Service the addresses of the nodes that can serve its ports. Pure. */
 
 import { whyNoServiceAddress, whyNoServicePort } from '../../../src/contracts/cluster-addresses.ts';
-import { ofFamily } from '../../../src/lib/ip.ts';
+import { familyOf, ofFamily } from '../../../src/lib/ip.ts';
 import { jsonOrUndefined } from '../../../src/lib/json-or-undefined.ts';
 import { SERVICELB_LABELS } from '../../../src/resources/foreign/balancer-settings.ts';
 import { isHostUp, preferPodNetwork } from '../../common/host-state.ts';
@@ -28,7 +28,13 @@ import {
   type View,
 } from './assignment.ts';
 
-type Candidate = { readonly name: string; readonly ip: string; readonly free: FreePorts };
+type Candidate = {
+  readonly name: string;
+  readonly ip: string;
+  readonly free: FreePorts;
+  /** The Service's policy is Local, and all its pods on this node are terminating. */
+  readonly isDraining: boolean;
+};
 
 /**
  * The most workers whose addresses a Service gets, per family. Every node has rules for each pair
@@ -60,7 +66,7 @@ export function assignNodeAddresses(
   const inCluster = available(ports, (port) =>
     conflictInCluster(heldAnywhere, portKey(port), view),
   );
-  const ingress: LoadBalancerIngress[] = [];
+  const usable = new Map<Candidate, LoadBalancerIngress>();
   for (const candidate of candidatesOf(service, wanted, view)) {
     const { name, ip, free } = candidate;
     if (wanted.length > 0 && !wanted.includes(ip)) continue;
@@ -73,11 +79,24 @@ export function assignNodeAddresses(
     // Until the node has checked a new port, it goes on serving the former ones.
     const isChecked = here.every((port) => free[portKey(port)] === true);
     const granted = isChecked ? here : here.filter((port) => held.has(portKey(port)));
-    if (granted.length > 0) ingress.push({ ip, ipMode: 'VIP', ports: granted });
+    if (granted.length > 0) usable.set(candidate, { ip, ipMode: 'VIP', ports: granted });
   }
+  // A requested address stays, because its clients know no other.
+  const ingress = wanted.length > 0 ? [...usable.values()] : preferReadyPods(usable);
   const problem = conflicts.length > 0 ? describe(conflicts) : undefined;
   if (ingress.length > 0) return { reason: 'NodeAddresses', ingress, problem };
   return { reason: problem === undefined ? 'WaitingForNodes' : 'PortConflict', ingress, problem };
+}
+
+/** Leaves out the draining nodes of each family that has another node. */
+function preferReadyPods(
+  usable: ReadonlyMap<Candidate, LoadBalancerIngress>,
+): LoadBalancerIngress[] {
+  const ready = [...usable.keys()].filter(({ isDraining }) => !isDraining);
+  const served = new Set(ready.map(({ ip }) => familyOf(ip)));
+  return [...usable].flatMap(([{ ip, isDraining }, ingress]) =>
+    isDraining && served.has(familyOf(ip)) ? [] : [ingress],
+  );
 }
 
 function describe(conflicts: readonly string[]): string {
@@ -128,13 +147,15 @@ function candidatesOf(
   const isLocal = service.spec.externalTrafficPolicy === 'Local';
   return familiesOf(service).flatMap((family) => {
     const serving = nodesWithEndpoints(slices, family);
+    const ready = nodesWithEndpoints(slices, family, 'ready');
     const candidates = usable.flatMap((node) => {
       const { name } = node.metadata;
       const ip = ofFamily(addressesOfNode(node), family);
       const free = freePortsOf(node);
       if (ip === undefined || free === undefined || (isLocal && !serving.has(name))) return [];
+      const isDraining = isLocal && !ready.has(name);
       return whyNoServiceAddress(cluster, ip) === undefined
-        ? [{ name, ip, free, status: node.status, metadata: node.metadata }]
+        ? [{ name, ip, free, isDraining, status: node.status, metadata: node.metadata }]
         : [];
     });
     const regular = candidates.filter((one) => wanted.includes(one.ip) || !isLastResort(one));

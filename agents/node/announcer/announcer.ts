@@ -263,10 +263,16 @@ function watchAddresses(client: Client, nodeName: string, changed: () => void): 
     const own = client.informer('Node').get({ name: nodeName });
     return own !== undefined && (penaltyOf(own) > 0 || isOutOfService(own));
   };
-  const followsEndpoints = (key: string): boolean => {
-    const service = client.informer('Service').get(parseKey(key));
-    return service?.spec.externalTrafficPolicy === 'Local' && poolAddressesOf(service).length > 0;
-  };
+  const isLocal = (service: Service | undefined): boolean =>
+    service?.spec.externalTrafficPolicy === 'Local' && poolAddressesOf(service).length > 0;
+  const followsEndpoints = (key: string) => isLocal(client.informer('Service').get(parseKey(key)));
+  const hasTerminatingPod = (): boolean =>
+    managedServices(client)
+      .filter(isLocal)
+      .flatMap((service) => slicesOf(client, service))
+      .some(({ endpoints }) =>
+        endpoints?.some((one) => one.nodeName === nodeName && one.conditions?.terminating),
+      );
   const watch = <K extends KindName>(
     kind: K,
     matters: (object: KindMap[K]) => boolean,
@@ -282,9 +288,12 @@ function watchAddresses(client: Client, nodeName: string, changed: () => void): 
     );
   return [
     watch('Service', ({ spec }) => spec.type === 'LoadBalancer', BALANCER_TEXTS),
-    // A node with a penalty announces only the addresses that no node with a lower penalty can own,
+    // A node with a penalty or a terminating pod leaves addresses to better nodes that can own them,
     // so changes of other Nodes matter to it too.
-    watch('Node', ({ metadata }) => metadata.name === nodeName || hasPenalty()),
+    watch(
+      'Node',
+      ({ metadata }) => metadata.name === nodeName || hasPenalty() || hasTerminatingPod(),
+    ),
     watch('EndpointSlice', (slice) => serviceKeysOf(slice).some(followsEndpoints)),
     watch(POOL_KIND, () => true),
   ];

@@ -33,7 +33,8 @@ export type VirtualRouter = Announcement & { readonly device: string };
 export type PlanView = {
   readonly node: Node;
   /**
-   * All nodes. This node leaves an address to any node that may own it and has a lower `penaltyOf`.
+   * All nodes. This node leaves an address to any node that may own it and has a lower `penaltyOf`,
+   * or the same penalty and ready pods where this node has only terminating ones.
    */
   readonly nodes: readonly Node[];
   /** True if this node is out of service, which an outdated `node` does not show. Default false. */
@@ -53,23 +54,23 @@ const PLAIN_NAME = /^[\w.-]+$/;
 export function announcementsOf(services: readonly Service[], view: PlanView): Announcement[] {
   const { name } = view.node.metadata;
   const penalty = view.isOutOfService ? Infinity : penaltyOf(view.node);
-  const better =
-    penalty > 0
-      ? view.nodes.filter(
-          (node) =>
-            node.metadata.name !== name &&
-            announces(node) &&
-            isNodeReady(node) &&
-            penaltyOf(node) < penalty,
-        )
-      : [];
+  const rivals = view.nodes.filter(
+    (node) => node.metadata.name !== name && announces(node) && isNodeReady(node),
+  );
+  const better = rivals.filter((node) => penaltyOf(node) < penalty);
+  const equal = rivals.filter((node) => penaltyOf(node) === penalty);
   const uses = services.flatMap((service) =>
     poolAddressesOf(service).map((ip) => ({ ip, service })),
   );
   return [...Map.groupBy(uses, ({ ip }) => canonicalIp(ip))].flatMap(([address, group]) => {
     const sharers = group.map(({ service }) => service);
     if (!mayOwn(sharers, address, view)) return [];
-    if (better.some((node) => mayOwn(sharers, address, { ...view, node }))) return [];
+    const mayOwnToo = (node: Node) => mayOwn(sharers, address, { ...view, node });
+    if (better.some(mayOwnToo)) return [];
+    // Only among equals: two nodes must never leave an address to each other.
+    const lacking = countWithoutReadyPod(sharers, address, view);
+    const own = lacking(view.node);
+    if (own > 0 && equal.some((node) => lacking(node) < own && mayOwnToo(node))) return [];
     const ports = sharers.flatMap(({ spec }) =>
       (spec.ports ?? []).map(({ protocol = 'TCP', port }) => ({ protocol, port })),
     );
@@ -114,6 +115,21 @@ function canServe(sharers: readonly Service[], address: string, view: PlanView):
     .filter((nodes) => nodes.size > 0);
   if (serving.length === 0) return local.length < sharers.length;
   return serving.every((nodes) => nodes.has(view.node.metadata.name));
+}
+
+/**
+ * Returns a function that counts, for a node, the Services with `externalTrafficPolicy: Local` that
+ * have no ready endpoint there.
+ */
+function countWithoutReadyPod(
+  sharers: readonly Service[],
+  address: string,
+  view: PlanView,
+): (node: Node) => number {
+  const ready = sharers
+    .filter(({ spec }) => spec.externalTrafficPolicy === 'Local')
+    .map((service) => nodesWithEndpoints(view.slicesOf(service), familyOf(address), 'ready'));
+  return ({ metadata }) => ready.filter((nodes) => !nodes.has(metadata.name)).length;
 }
 
 /** The API's address. Its priorities are high, since VRRP's delay of a takeover falls with them. */

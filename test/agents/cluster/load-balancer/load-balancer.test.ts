@@ -167,6 +167,57 @@ t.test(
   },
 );
 
+/** The patch that leaves a slice with one pod, which terminates and still serves. */
+function terminating(nodeName: string) {
+  const conditions = { ready: false, serving: true, terminating: true };
+  return { endpoints: [{ addresses: ['10.244.0.5'], nodeName, conditions }] };
+}
+
+t.test('load balancer: with Local, a pool address leaves a terminating pod', async (t) => {
+  const { client, add, addEndpoint, announced, patch } = await start(t);
+  await writeDefaultPool(client, ['192.0.2.9']);
+  const ips = await add('web', 80, { externalTrafficPolicy: 'Local' });
+  await addEndpoint('web', 'a');
+  await patch('EndpointSlice', 'web', terminating('a'));
+  t.same(announced, { a: ips, b: [] }, 'not while no pod is ready');
+  await addEndpoint('web', 'b', 'web-new');
+  t.same(announced, { a: [], b: ips });
+  const labels = { 'node.kubernetes.io/exclude-from-external-load-balancers': '' };
+  await patch('Node', 'b', { metadata: { labels } });
+  t.same(announced, { a: ips, b: [] }, 'not for a node that may not own it');
+});
+
+t.test('load balancer: two nodes never leave a pool address to each other', async (t) => {
+  const { client, add, addEndpoint, announced, patch } = await start(t);
+  await writeDefaultPool(client, ['192.0.2.9']);
+  const ips = await add('web', 80, { externalTrafficPolicy: 'Local' });
+  await addEndpoint('web', 'a');
+  await addEndpoint('web', 'b', 'web-new');
+  await patch('EndpointSlice', 'web', terminating('a'));
+  const cutOff = { type: 'NetworkUnavailable', status: 'True' };
+  const conditions = [...(node('b').status?.conditions ?? []), cutOff];
+  await patch('Node', 'b', { status: { conditions } });
+  t.same(announced, { a: ips, b: [] });
+});
+
+t.test('load balancer: with Local, the nodes with ready pods are listed', async (t) => {
+  const { add, addEndpoint, ips, patch } = await start(t);
+  const services = {
+    web: { port: 80 },
+    // A program of b's host has this port.
+    mail: { port: 25 },
+    pinned: { port: 81, loadBalancerIP: A },
+  };
+  for (const [name, { port, ...more }] of Object.entries(services)) {
+    await add(name, port, { externalTrafficPolicy: 'Local', ...more });
+    await addEndpoint(name, 'a');
+    await patch('EndpointSlice', name, terminating('a'));
+    t.same(ips(name), [A], `${name} keeps its address while no pod is ready`);
+    await addEndpoint(name, 'b', `${name}-new`);
+  }
+  t.same(Object.keys(services).map(ips), [[B], [A], [A]]);
+});
+
 t.test(
   'load balancer: a dual-stack Service gets both families, its primary one first',
   async (t) => {
