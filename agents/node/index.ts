@@ -28,7 +28,7 @@ import type { ImageFolderOptions, LoadedImages } from './image-folder/ports.ts';
 import { createIngressAgent, type IngressOptions } from './ingress/ingress-agent.ts';
 import { createManifestsAgent } from './manifests/manifests-agent.ts';
 import { sandboxOf } from './network/attachments.ts';
-import { hasOtherPlugins } from './network/cni-directory.ts';
+import { hasOtherPlugins, hasOwnCni } from './network/cni-directory.ts';
 import { VXLAN_PORT } from './network/links.ts';
 import { createNetworkAgent, type NetworkAgent, type NetworkOptions } from './network/network.ts';
 import type { PodNetworkAgent } from './network/pod-network.ts';
@@ -114,7 +114,14 @@ export type NodeAgents = {
 export function createNodeAgents(deps: NodeAgentsDeps, options: NodeAgentsOptions): NodeAgents {
   const { client, followOutOfReach } = deps.routing;
   const routed = { ...deps, client, members: { ...deps.members, followOutOfReach } };
-  const proxy = createProxyAgent({ ...routed, kernel: openProxyKernel(deps) }, options.proxy);
+  const proxy = createProxyAgent(
+    {
+      ...routed,
+      kernel: openProxyKernel(deps),
+      hasOwnCni: () => hasOwnCni(options.network.confDir),
+    },
+    options.proxy,
+  );
   const network = createNetworkAgent(
     {
       ...deps,

@@ -53,6 +53,8 @@ const PROTOCOL = 2;
 const TCP_STATE_PATH = [4, 1, 1];
 /** The states below this one belong to the handshake. */
 const TCP_ESTABLISHED = 3;
+/** Up to this state at most one end has closed, and the other may still wait for an answer. */
+const TCP_CLOSE_WAIT = 5;
 
 /** The flow table of this process's network namespace. Failures are logged: stale flows expire by themselves. */
 export function kernelConntrack(log: Logger, clock: Clock): Conntrack {
@@ -122,7 +124,7 @@ export function readUdpFlow({ payload }: Pick<NetlinkMessage, 'payload'>): Flow 
   return readFlow(payload, IPPROTO_UDP);
 }
 
-/** Undefined for other protocols, and for a connection that one of its ends has begun to close. */
+/** Undefined for other protocols, and for a connection that both of its ends have closed. */
 function readTcpFlow({ payload }: NetlinkMessage): (Flow & { isEstablished: boolean }) | undefined {
   const flow = readFlow(payload, IPPROTO_TCP);
   if (flow === undefined) return undefined;
@@ -131,9 +133,7 @@ function readTcpFlow({ payload }: NetlinkMessage): (Flow & { isEstablished: bool
     value = value && readAttributes(value).find(({ type }) => type === wanted)?.value;
   }
   const state = value?.[0] ?? TCP_ESTABLISHED;
-  return state > TCP_ESTABLISHED
-    ? undefined
-    : { ...flow, isEstablished: state === TCP_ESTABLISHED };
+  return state > TCP_CLOSE_WAIT ? undefined : { ...flow, isEstablished: state >= TCP_ESTABLISHED };
 }
 
 function readFlow(payload: Buffer, protocol: number): Flow | undefined {

@@ -94,12 +94,10 @@ function realMachine({ accessLog, clusterRanges }: IngressOptions): IngressMachi
     daemon,
     async open({ clock, log }) {
       const { Haproxy } = await import('./haproxy/haproxy.ts');
-      const { resetConnections } = await import('./dead-hosts.ts');
       const { lookUpOnNode, ownAddresses } = await import('./host-network.ts');
       return {
         proxy: new Haproxy({ daemon, clock, log }, { accessLog }),
         host: { lookUp: lookUpOnNode, addresses: ownAddresses, clusterRanges },
-        resetConnections,
       };
     },
   };

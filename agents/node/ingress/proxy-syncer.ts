@@ -18,7 +18,6 @@ import type { NodeAgentContext } from '../common/node-agent.ts';
 import { waitForReplica } from '../common/replica.ts';
 import { type SyncQueue, syncQueue } from '../common/sync-queue.ts';
 import { BackendEndpoints } from './backend-endpoints.ts';
-import { deadRanges } from './dead-hosts.ts';
 import { ExternalEndpoints, type HostNetwork } from './external-endpoints.ts';
 import {
   type IngressProxy,
@@ -31,8 +30,6 @@ import { IDLE } from './report.ts';
 export type ProxyPorts = {
   readonly proxy: IngressProxy;
   readonly host: HostNetwork;
-  /** See dead-hosts.ts. */
-  readonly resetConnections: (cidr: string) => Promise<void>;
 };
 
 type ProxySyncerDeps = NodeAgentContext &
@@ -71,8 +68,6 @@ export class ProxySyncer {
   #listeners: Promise<readonly Listener[] | undefined> | undefined;
   /** When each lasting refusal was last reported. */
   #toldAtMs: ReadonlyMap<string, number> = new Map();
-  /** The pod ranges whose connections have been reset. */
-  #dead: readonly string[] = [];
   #problem: string | undefined;
 
   constructor(deps: ProxySyncerDeps, options: ProxySyncerOptions) {
@@ -118,11 +113,6 @@ export class ProxySyncer {
         this.#endpoints.clear();
         retranslate();
       }),
-      client
-        .informer('Node')
-        .subscribe(({ key }) => this.#outOfReach.has(key.name) && sync(), undefined, {
-          changesOnly: true,
-        }),
       members.followOutOfReach((outOfReach) => {
         this.#outOfReach = outOfReach;
         this.#endpoints.clear();
@@ -185,26 +175,7 @@ export class ProxySyncer {
       ports: ports.toSorted((a, b) => a - b),
       ...(uid !== undefined && { uid }),
     });
-    await this.#leaveDeadHosts();
     return true;
-  }
-
-  /**
-   * Resets the connections to the pods of dead hosts. Call it after their endpoints have been
-   * removed from the proxy, so that no new connection is made to them.
-   */
-  async #leaveDeadHosts(): Promise<void> {
-    const { client, resetConnections, log } = this.#deps;
-    const lost = [...this.#outOfReach].flatMap(
-      (name) => client.informer('Node').get({ name }) ?? [],
-    );
-    const dead = deadRanges(lost);
-    for (const cidr of dead.filter((one) => !this.#dead.includes(one))) {
-      await resetConnections(cidr).catch((error: unknown) =>
-        log.warn({ cidr, error: messageOf(error) }, 'connections to a dead host were not reset'),
-      );
-    }
-    this.#dead = dead;
   }
 
   /**

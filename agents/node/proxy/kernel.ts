@@ -5,6 +5,7 @@ import { readFile, writeFile } from 'node:fs/promises';
 import { networkInterfaces, release } from 'node:os';
 import type { Clock } from '../../../src/lib/clock.ts';
 import { joinHostPort } from '../../../src/lib/ip.ts';
+import { kernelAnswers } from '../../../src/lib/kernel-answers.ts';
 import { tickle } from '../../../src/lib/linux/tcp-tickle.ts';
 import type { Logger } from '../../../src/lib/logger.ts';
 import { deleteStaleTcp, type Flow, type FlowEnd, kernelConntrack } from '../common/conntrack.ts';
@@ -44,13 +45,15 @@ export function openProxyKernel({
     routeLocalhost: () => routeLocalhost(true),
     keepHalfClosed,
     resetConnections: (isStale) => resetConnections(isStale, clock),
+    answers: kernelAnswers,
     guardApi,
   };
 }
 
 /**
  * Without its conntrack entry, a client's answer to the tickle passes the NAT rules again. So the
- * answer reaches a current backend, which knows no such connection and resets it.
+ * answer reaches a current backend, which knows no such connection and resets it, or else a rule
+ * that refuses it.
  */
 async function resetConnections(isStale: (flow: Flow) => boolean, clock: Clock): Promise<number> {
   const flows = await deleteStaleTcp(isStale, clock);

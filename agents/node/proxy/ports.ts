@@ -20,6 +20,8 @@ export type ProxyKernel = {
   readonly keepHalfClosed: () => Promise<void>;
   /** Makes the clients of stale TCP flows connect anew. Resolves with the number of connections. */
   readonly resetConnections: (isStale: (flow: Flow) => boolean) => Promise<number>;
+  /** Resolves with true if a host accepts or refuses a connection. Never rejects; has a deadline. */
+  readonly answers: (address: string, port: number) => Promise<boolean>;
   /** Starts the guard of this node's API, which listens at `own`. Throws if it cannot be started. */
   readonly guardApi: (own: FlowEnd) => ApiGuard;
 };

@@ -34,6 +34,7 @@ import type { Finding } from './exposure.ts';
 import { type ForwardAdmission, forwardAdmission } from './foreign-rules.ts';
 import { HealthCheckServers } from './health-checks.ts';
 import type { HostPortRule } from './host-ports.ts';
+import { LostMachines, type LostMachinesDeps } from './lost-machines.ts';
 import { ProxyMetrics } from './metrics.ts';
 import type { ProxyKernel } from './ports.ts';
 import type { ClusterRanges } from './ruleset.ts';
@@ -41,7 +42,8 @@ import { ProxyTables } from './tables.ts';
 
 export type ProxyDeps = NodeAgentDeps & {
   readonly kernel: ProxyKernel;
-  readonly members: Pick<Members, 'addresses' | 'follow' | 'followOutOfReach' | 'ownApi'>;
+  readonly members: Pick<Members, 'get' | 'addresses' | 'follow' | 'followOutOfReach' | 'ownApi'>;
+  readonly hasOwnCni: LostMachinesDeps['hasOwnCni'];
   readonly ruleHealth: RuleHealth;
 };
 
@@ -143,6 +145,7 @@ class ServiceProxy {
   readonly #healthChecks: HealthCheckServers;
   readonly #metrics: ProxyMetrics;
   readonly #api: ApiFailover;
+  readonly #lost: LostMachines;
   #podCidrs: readonly string[];
   #outOfReach: ReadonlySet<string> = new Set();
   #isReady = false;
@@ -230,6 +233,7 @@ class ServiceProxy {
       after: firstSync,
       run: () => this.#check(),
     });
+    this.#lost = new LostMachines({ ...deps, asNode, podCidrs }, firstSync);
     deps.defer(() => this.#healthChecks.sync([]));
     this.#watch(asNode);
   }
@@ -249,6 +253,7 @@ class ServiceProxy {
     const reachChanged = (places: ReadonlySet<string>): void => {
       this.#outOfReach = places;
       log.info({ nodes: [...places] }, 'other nodes are out of reach, or back');
+      this.#lost.reachChanged(places);
       this.nodesChanged();
     };
     const rangesChanged = (): void => {

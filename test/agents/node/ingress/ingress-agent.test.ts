@@ -1,5 +1,4 @@
 import t, { type Test } from 'tap';
-import { SKEIN_DOWN_MESSAGE } from '../../../../agents/common/host-state.ts';
 import {
   PROXY_ANNOTATION,
   type ProxyReport,
@@ -104,7 +103,6 @@ async function setUp(t: Test, proxy = new MemoryProxy(), enforcesPolicies = true
           Array(count).fill(`${involvedObject.kind} ${reason} ${message}`),
         );
     },
-    resets: [] as string[],
     get report(): ProxyReport | undefined {
       const text = client.informer('Node').get({ name: 'node1' })?.metadata.annotations?.[
         PROXY_ANNOTATION
@@ -125,7 +123,6 @@ async function setUp(t: Test, proxy = new MemoryProxy(), enforcesPolicies = true
     addresses: async () => ['172.17.0.1'],
     clusterRanges,
   };
-  const resetConnections = async (cidr: string) => void seen.resets.push(cidr);
   const followOutOfReach = (listener: typeof seen.reach) => {
     seen.reach = listener;
     return () => {};
@@ -141,7 +138,7 @@ async function setUp(t: Test, proxy = new MemoryProxy(), enforcesPolicies = true
     { enabled: true, accessLog: undefined, clusterRanges, enforcesPolicies },
     {
       daemon: { directory: testdir(t), stop: () => proxy.remove() },
-      open: async () => ({ proxy, host, resetConnections }),
+      open: async () => ({ proxy, host }),
     },
   );
   await agent.start();
@@ -256,30 +253,6 @@ t.test('ingress agent: a deleted record of ports stops no proxy', async (t) => {
   await cluster.pass(100);
   t.equal(proxy.state?.listeners.length, 1);
 });
-
-t.test(
-  'ingress agent: resets connections to a dead host, not to one that only lacks Skein',
-  async (t) => {
-    const { cluster, client, seen, until } = await setUp(t);
-    const other = await client.create('Node', {
-      ...node('node2'),
-      spec: { podCIDRs: ['10.244.2.0/24'] },
-    });
-    const silent = (message: string) => {
-      const status = { conditions: [{ type: 'Ready', status: 'Unknown', message }] };
-      return client.updateStatus('Node', { ...other, metadata: { name: 'node2' }, status });
-    };
-    await silent(SKEIN_DOWN_MESSAGE);
-    seen.reach(new Set(['node2']));
-    await cluster.pass(100);
-    t.same(seen.resets, []);
-    await silent('');
-    await until('the reset', () => seen.resets.length > 0);
-    seen.reach(new Set(['node2']));
-    await cluster.pass(100);
-    t.same(seen.resets, ['10.244.2.0/24']);
-  },
-);
 
 t.test('ingress agent: is not needed before the first Ingress', async (t) => {
   const cluster = await TestCluster.start();

@@ -32,7 +32,7 @@ import { messageOf } from '../../../../src/lib/errors.ts';
 import { familyOf } from '../../../../src/lib/ip.ts';
 import { silentLogger } from '../../../../src/lib/logger.ts';
 import { rangesOfNewCluster } from '../../../../src/membership/site-overlaps.ts';
-import type { EndpointSlice, Service } from '../../../../src/resources/generated/kinds.ts';
+import type { EndpointSlice, Node, Service } from '../../../../src/resources/generated/kinds.ts';
 import { completeCidrs } from '../../../../src/settings/cluster-cidrs.ts';
 import { FakeInformers } from '../../../support/fake-informers.ts';
 import { processAgentDeps } from '../common/agent-deps.ts';
@@ -77,6 +77,7 @@ export type HostAction =
       readonly do: 'cluster';
       readonly services?: readonly Service[];
       readonly slices?: readonly EndpointSlice[];
+      readonly nodes?: readonly Node[];
       readonly removed?: readonly (Service | EndpointSlice)[];
       /** Hosts that this one cannot reach, from now on. */
       readonly outOfReach?: readonly string[];
@@ -215,6 +216,7 @@ async function perform(action: HostAction): Promise<unknown> {
     case 'cluster':
       for (const service of action.services ?? []) informers.put('Service', service);
       for (const slice of action.slices ?? []) informers.put('EndpointSlice', slice);
+      for (const node of action.nodes ?? []) informers.put('Node', node);
       for (const object of action.removed ?? []) informers.remove(object);
       if (action.outOfReach) outOfReach = new Set(action.outOfReach);
       isApiFit = action.isApiFit ?? isApiFit;

@@ -19,6 +19,8 @@ export type Surroundings = {
   readonly outOfReach?: () => ReadonlySet<string>;
   /** Default: the node serves no API. */
   readonly isApiFit?: () => boolean;
+  /** Default: the built-in pod network. */
+  readonly hasOwnCni?: boolean;
 };
 
 export type TestProxy = ReturnType<typeof testProxy>;
@@ -46,6 +48,7 @@ export function proxyPorts(around: Surroundings, { clusterCidrs, serviceCidrs }:
   };
   const { isApiFit } = around;
   const members: ProxyDeps['members'] = {
+    get: () => undefined,
     addresses: around.cluster ?? (() => rangesOnly),
     follow,
     ownApi: isApiFit && { isCurrent: isApiFit, isFit: isApiFit, follow },
@@ -58,11 +61,12 @@ export function proxyPorts(around: Surroundings, { clusterCidrs, serviceCidrs }:
     routeLocalhost: async () => {},
     keepHalfClosed: async () => {},
     resetConnections: async () => 0,
+    answers: async () => true,
     guardApi: () => ({ beat() {}, dismiss() {}, ended: new Promise(() => {}) }),
     ...around.kernel,
   };
   const nodesChanged = (): void => {
     for (const listener of listeners) listener();
   };
-  return { kernel, members, nodesChanged };
+  return { kernel, members, nodesChanged, hasOwnCni: async () => around.hasOwnCni ?? false };
 }

@@ -125,7 +125,7 @@ await createIngressAgent(
     metrics: { include: () => {} },
   },
   { enabled: true, accessLog: undefined, clusterRanges: [], enforcesPolicies: false },
-  { daemon, open: async () => ({ proxy, host, resetConnections: async () => {} }) },
+  { daemon, open: async () => ({ proxy, host }) },
 ).start();
 
 await t.test("acme: an account needs the server's CA and its external binding", LONG, async (t) => {

@@ -1,0 +1,123 @@
+/**
+ * The connections that lead to a lost machine, and the rules that answer them in its place. See
+ * "Lost machines" in the README. Pure.
+ */
+
+import { BlockList } from 'node:net';
+import { PROBE_MARK } from '../../../src/contracts/cluster-addresses.ts';
+import { familyOf, formatRange, type IpFamily, parseRange } from '../../../src/lib/ip.ts';
+import type { Node } from '../../../src/resources/generated/kinds.ts';
+import { addressesOfNode } from '../../common/node-addresses.ts';
+import { isUntrusted } from '../../common/node-role.ts';
+import { addressesInPodNetwork, isUndialable } from '../../common/undialable.ts';
+import type { Flow } from '../common/conntrack.ts';
+import { addressOf } from '../common/endpoints.ts';
+import { deleteTableScript } from '../common/nftables/script.ts';
+import { anyOf, type NftTable, tableId } from '../common/nftables/table.ts';
+import { SYNTAX } from './ruleset.ts';
+
+/** The addresses of lost machines, in both families. */
+export type LostAddresses = {
+  /** CIDRs of their pods. */
+  readonly pods: readonly string[];
+  /** Their addresses in the pod network, where Skein and the ingress proxy listen. */
+  readonly tunnels: readonly string[];
+  /** Their own addresses, which pods with `hostNetwork` have too. */
+  readonly hosts: readonly string[];
+};
+
+/** The rules end by themselves after this time, so that those of a dead process refuse nothing. */
+const LEASE_SECONDS = 10;
+const FAMILIES = ['IPv4', 'IPv6'] as const;
+
+/** The addresses of `nodes`, whose pods have the CIDRs `pods`. Malformed ones are left out. */
+export function lostAddressesOf(nodes: readonly Node[], pods: readonly string[]): LostAddresses {
+  return {
+    pods: pods.flatMap((cidr) => parseRange(cidr) ?? []).map(formatRange),
+    tunnels: wellFormed(nodes.flatMap(addressesInPodNetwork)),
+    // The address of a node behind NAT may belong to another machine on this node's network, and an
+    // untrusted worker may report any address.
+    hosts: wellFormed(
+      nodes.filter((node) => !isUndialable(node) && !isUntrusted(node)).flatMap(addressesOfNode),
+    ),
+  };
+}
+
+/**
+ * Returns the test for a flow that a lost machine would have to answer. `podCidrs` are the ranges of
+ * all pods. The host's direct connections to the machine itself, such as those of the mesh, of
+ * volumes or of SSH, are not included: they have timeouts of their own.
+ */
+export function strandedAt(
+  lost: LostAddresses,
+  podCidrs: readonly string[],
+): (flow: Flow) => boolean {
+  const [isLostPod, isPod] = [inRanges(lost.pods), inRanges(podCidrs)];
+  const [tunnels, hosts] = [new Set(lost.tunnels), new Set(lost.hosts)];
+  return ({ from, to, replyFrom: { ip, port } }) => {
+    const isTranslated = ip !== to.ip || port !== to.port;
+    if (tunnels.has(ip)) return isTranslated;
+    return hosts.has(ip) ? isTranslated || isPod(from.ip) : isLostPod(ip);
+  };
+}
+
+/**
+ * The script that replaces the table `skein-lost` of each family in `podCidrs`. The table answers
+ * the first packet of each flow that `strandedAt` selects with a reset.
+ */
+export function refusalScript(lost: LostAddresses, podCidrs: readonly string[]): string {
+  const tables = [...Map.groupBy(podCidrs, familyOf)].flatMap(([family, allPods]) => {
+    const { ip } = SYNTAX[family];
+    const id = tableId(lostTableOf(family));
+    const to = (addresses: readonly string[], action: string): string[] => {
+      const own = [...new Set(addresses)].filter((address) => familyOf(address) === family);
+      return own.length > 0 ? [`${ip} daddr ${anyOf(own)} ${action}`] : [];
+    };
+    const reset = 'meta l4proto tcp reject with tcp reset';
+    const machines = [...lost.tunnels, ...lost.hosts];
+    const rules = [
+      'meta l4proto != @lease return',
+      // The probes of `skein why` must find what the network does.
+      `meta mark ${PROBE_MARK} return`,
+      ...to(machines, `ct status dnat ${reset}`),
+      ...to(lost.hosts, `${ip} saddr ${anyOf(allPods)} ${reset}`),
+      ...to(machines, 'return'),
+      ...to(lost.pods, reset),
+    ];
+    return [
+      deleteTableScript(lostTableOf(family)),
+      `add table ${id}`,
+      `add set ${id} lease { type inet_proto; flags timeout; }`,
+      `add element ${id} lease { tcp timeout ${LEASE_SECONDS}s }`,
+      `add chain ${id} lost`,
+      ...rules.map((rule) => `add rule ${id} lost ${rule}`),
+      // The hooks come after DNAT, and before NetworkPolicies, which might drop the packet.
+      ...['forward', 'output'].flatMap((hook) => [
+        `add chain ${id} ${hook} { type filter hook ${hook} priority -5; }`,
+        `add rule ${id} ${hook} ct state new jump lost`,
+      ]),
+    ];
+  });
+  return tables.join('\n');
+}
+
+/** The script that deletes the tables of `refusalScript`, if they exist. */
+export const endRefusalScript = (families: readonly IpFamily[]): string =>
+  families.map((family) => deleteTableScript(lostTableOf(family))).join('\n');
+
+const lostTableOf = (family: IpFamily): NftTable => ({
+  family: SYNTAX[family].ip,
+  name: 'skein-lost',
+});
+
+const wellFormed = (texts: readonly string[]): string[] =>
+  FAMILIES.flatMap((family) => texts.flatMap((text) => addressOf(family, text) ?? []));
+
+function inRanges(cidrs: readonly string[]): (ip: string) => boolean {
+  const typeOf = (ip: string) => (familyOf(ip) === 'IPv4' ? 'ipv4' : 'ipv6');
+  const ranges = new BlockList();
+  for (const [ip = '', bits] of cidrs.map((cidr) => cidr.split('/'))) {
+    ranges.addSubnet(ip, Number(bits), typeOf(ip));
+  }
+  return (ip) => ranges.check(ip, typeOf(ip));
+}
