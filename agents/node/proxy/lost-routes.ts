@@ -29,6 +29,15 @@ export type LostAddresses = {
 /** The rules end by themselves after this time, so that those of a dead process refuse nothing. */
 const LEASE_SECONDS = 10;
 const FAMILIES = ['IPv4', 'IPv6'] as const;
+/**
+ * All come after DNAT. An open connection is reset before NetworkPolicies see its packet, since they
+ * no longer allow a pod that has been deleted. A new one is refused only if they allow it.
+ */
+const HOOKS = [
+  { name: 'open', hook: 'forward priority -5', match: 'ct state new tcp flags & syn == 0' },
+  { name: 'forward', hook: 'forward priority 5', match: 'ct state new' },
+  { name: 'output', hook: 'output priority 5', match: 'ct state new' },
+];
 
 /** The addresses of `nodes`, whose pods have the CIDRs `pods`. Malformed ones are left out. */
 export function lostAddressesOf(nodes: readonly Node[], pods: readonly string[]): LostAddresses {
@@ -91,10 +100,9 @@ export function refusalScript(lost: LostAddresses, podCidrs: readonly string[]):
       `add element ${id} lease { tcp timeout ${LEASE_SECONDS}s }`,
       `add chain ${id} lost`,
       ...rules.map((rule) => `add rule ${id} lost ${rule}`),
-      // The hooks come after DNAT, and before NetworkPolicies, which might drop the packet.
-      ...['forward', 'output'].flatMap((hook) => [
-        `add chain ${id} ${hook} { type filter hook ${hook} priority -5; }`,
-        `add rule ${id} ${hook} ct state new jump lost`,
+      ...HOOKS.flatMap(({ name, hook, match }) => [
+        `add chain ${id} ${name} { type filter hook ${hook}; }`,
+        `add rule ${id} ${name} ${match} jump lost`,
       ]),
     ];
   });

@@ -6,11 +6,12 @@ export type Usage = Readonly<Record<string, number>>;
 /**
  * A script for a node, which prints a line `<what>: <number>` for each count. A lab's host also has
  * the mounts that the machine had at its start, so only those in the node's own places count. The
- * table `skein-api` has a fixed size, and comes and goes with the fitness of the node's API.
+ * table `skein-api` has a fixed size, and comes and goes with the fitness of the node's API. The
+ * table `skein-lost` exists only for a minute after the loss of another machine.
  */
 export const COUNT_SCRIPT = `
 echo "mounts: $(cut -d ' ' -f 5 /proc/self/mountinfo | grep -v ^/run/netns | grep -cE '^/(run|var/lib/(skein|docker|containerd|kubelet))/')"
-echo "firewall rules: $(nft --handle list ruleset | sed '/^table inet skein-api /,/^}/d' | grep -c '# handle')"
+echo "firewall rules: $(nft --handle list ruleset | sed -E '/^table \\w+ skein-(api|lost) /,/^}/d' | grep -c '# handle')"
 echo "interfaces: $(ip -o link | wc -l)"
 echo "pod addresses: $(find /var/lib/skein/network/ipam -type f -name '[0-9]*' | wc -l)"
 echo "disk use, MiB: $(du -xsmc /var/lib/skein /var/lib/docker /var/lib/containerd /var/lib/kubelet | tail -n 1 | cut -f 1)"

@@ -159,6 +159,21 @@ for (const family of FAMILIES) {
   });
 }
 
+t.test('lost machines: a policy drops new connections, but holds back no reset', async (t) => {
+  const { hosts, far, nodeB, connect } = await start(t, 'IPv4');
+  const open = await connect('pod', { direct: [far, 8080] });
+  const policy = [
+    'add table ip egress',
+    'add chain ip egress deny { type filter hook forward priority -2; }',
+    'add rule ip egress deny ct state new tcp dport 8080 drop',
+  ];
+  await hosts.namespaces.run('a', ['nft', policy.join(';')]);
+  await hosts.namespaces.ip('b', 'link set eth0 down');
+  await hosts.act('a', { do: 'cluster', nodes: [nodeB('Unknown')] });
+  await until(() => open()['direct'] === 'ECONNRESET', 'the reset');
+  await t.rejects(hosts.ask('pod', far, 8080), /timed out/);
+});
+
 t.test('lost machines: the refusal ends when the host answers, or the process dies', async (t) => {
   const { hosts, far, nodeB } = await start(t, 'IPv4');
   const { namespaces } = hosts;
