@@ -5,7 +5,7 @@
 
 import { createInterface } from 'node:readline';
 import t, { type Test } from 'tap';
-import type { IpFamily } from '../../../../src/lib/ip.ts';
+import { cidrAddress, type IpFamily } from '../../../../src/lib/ip.ts';
 import { HOSTS, networkOf, TwoHosts } from '../../../support/two-hosts.ts';
 import { until } from '../../../support/until.ts';
 import { service, slice } from './cluster-of-hosts.ts';
@@ -117,10 +117,12 @@ for (const family of FAMILIES) {
       service('db', `${prefix}10`, { port: 80, nodePort: 30080 }, { externalIPs: [external] }),
       service('single', `${prefix}11`, { port: 80 }),
       service('unchanged', `${prefix}12`, { port: 80 }),
+      service('of-tunnel', `${prefix}14`, { port: 80 }),
       service('of-host', `${prefix}13`, { port: 80 }),
     ];
     const slices = ['db', 'single', 'unchanged'].map((name) => sliceOf(name, far, 'b'));
-    slices.push(sliceOf('of-host', b, 'b'));
+    const tunnel = cidrAddress(networkOf('b', [family]).podCidrs[0] ?? '');
+    slices.push(sliceOf('of-host', b, 'b'), sliceOf('of-tunnel', tunnel, 'b'));
     await hosts.act('a', { do: 'cluster', services, slices, nodes: [nodeB('True')] });
     const fromOutside = { nodePort: [a, 30080], externalIp: [external, 80] } as const;
     const toPod = {
@@ -131,7 +133,11 @@ for (const family of FAMILIES) {
       direct: [far, 8080],
       halfClosed: [far, 8080, 'half-closed'],
     } as const;
-    const toHost = { hostNetwork: [`${prefix}13`, 80], machine: [b, 8080] } as const;
+    const toHost = {
+      hostNetwork: [`${prefix}13`, 80],
+      ingressProxy: [`${prefix}14`, 80],
+      machine: [b, 8080],
+    } as const;
     const all = { ...toPod, ...toHost, bystander: [near, 8080] } as const;
     const clients = [
       await connect('pod', all),
