@@ -88,7 +88,8 @@ function unobservedLines({ count, objects }: Unobserved): string[] {
   return [`${countUnobserved(count)}:`, ...objects.map(({ cause }) => `  ${cause}`), ...more];
 }
 
-function remedyLines({ text, command }: Remedy): string[] {
+/** A remedy and its command, indented and ready to paste. */
+export function remedyLines({ text, command }: Remedy): string[] {
   const lines = command ? [`  ${text}:`, `    ${command}`] : [`  ${text}`];
   // Rewritten together, since the text may say that the command is for another machine.
   return pasteable(pasteableKubectl(print(lines))).split('\n');

@@ -21,6 +21,7 @@ import { addSecretsCommands } from './secrets-commands.ts';
 import { addSnapshotCommands } from './snapshot-commands.ts';
 import { addUiCommand } from './ui-command.ts';
 import { addVersionCommand } from './version-command.ts';
+import { addWhatIfCommand } from './what-if-command.ts';
 import { addWhyCommands } from './why-commands.ts';
 import { addWitnessCommands } from './witness-commands.ts';
 
@@ -40,6 +41,7 @@ export async function createProgram(features: readonly Feature[]): Promise<Comma
   addRotateCommand(program);
   addUiCommand(program);
   addWhyCommands(program);
+  addWhatIfCommand(program);
   for (const extension of extensions) extension.add(program);
   addSandboxCommands(program);
   addLabCommands(program);

@@ -23,6 +23,7 @@ import { gatherPaths } from './paths/gather.ts';
 import { PACES, type Pace, UNOBSERVED } from './traffic/observations.ts';
 import { nodesOf, observeTraffic, type TrafficSources } from './traffic/sources.ts';
 import type { Answers, ReadAccess } from './types.ts';
+import type { ForecastSources } from './what-if/forecast.ts';
 import { findReport } from './why/cluster/copies.ts';
 import type { EndedRun, WhyContext, WhyExtension } from './why/common/explainer.ts';
 import { refOf } from './why/common/refs.ts';
@@ -38,6 +39,7 @@ import { ALL_NODES, withProxyProblem } from './why/proxy-cause.ts';
 
 export type AnswerComponents = MemberSources &
   DeadPodSources &
+  ForecastSources &
   TrafficSources & {
     readonly client: Client;
     readonly network: ConnectionSettings;
@@ -203,6 +205,10 @@ export function createAnswers(
     status: components.status,
     volume: (name) => findReport(name, { client, clusterId }),
     paths: (node) => gatherPaths(components, node),
+    async whatIf(machine, { mayRead }, signal) {
+      const { forecast } = await import('./what-if/forecast.ts');
+      return forecast(components, { machine, mayRead, signal });
+    },
     explainLeader: async () => leadership(components.status()),
     overviews: (access, signal, options) => feed.lines(access, signal, options),
     async findings(signal, mayRead = WITHOUT_LOGS.mayRead) {

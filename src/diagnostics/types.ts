@@ -4,6 +4,7 @@ import type { Query } from '../api/http/query.ts';
 import type { Explanation, JournalEntry, ObjectRef, Problem } from '../contracts/diagnostics.ts';
 import type { EndedReport } from '../contracts/last-lines.ts';
 import type { PathsReport } from '../contracts/paths.ts';
+import type { Forecast } from '../contracts/what-if.ts';
 import type { NodeStatusReport } from '../control/types.ts';
 import type { VolumeReport } from '../resources/storage/replicated/report.ts';
 
@@ -74,6 +75,11 @@ export interface Answers {
   status(): NodeStatusReport;
   /** The paths from one node, or from all. Rejects with config-invalid if there is no such node. */
   paths(node?: string): Promise<PathsReport>;
+  /**
+   * What stops if one machine dies, or each. The caller must check `list` on nodes. Rejects with
+   * config-invalid if there is no such machine.
+   */
+  whatIf(machine: string | undefined, access: ReadAccess, signal: AbortSignal): Promise<Forecast>;
   /** The copies of a ReplicatedVolume; undefined if it does not exist. */
   volume(name: string): VolumeReport | undefined;
   explainLeader(): Promise<Explanation>;

@@ -151,6 +151,7 @@ export async function startServices(
     status,
     podPaths,
     why: features.why,
+    imageOffers: (name, signal) => images.offersOf(name, signal),
     companyCertificate,
   });
   const { authorizer } = local.permissions;

@@ -56,6 +56,11 @@ await t.test("cli: why asks through KUBECONFIG, in the context's namespace", asy
   });
 });
 
+await t.test('cli: what-if asks through KUBECONFIG', async (t) => {
+  t.match(await skein(['what-if']), { code: 0, text: /^This covers the workloads that you may/ });
+  t.match(await skein(['what-if', 'x']), { code: 1, text: /there is no machine "x"/ });
+});
+
 await t.test('cli: a broken pod fails --check once a Service depends on it', async (t) => {
   t.match(await skein(['status', '--check']), { code: 0 });
   await api.kubectl(['label', 'pod/web', 'app=web']);

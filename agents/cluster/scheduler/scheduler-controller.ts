@@ -15,6 +15,7 @@ import type { Pod } from '../../common/kinds.ts';
 import { type ControllerContext, type ControllerDeps, controller } from '../common/controller.ts';
 import { isPodFinished } from '../common/pods.ts';
 import { addVolumeIndexes } from '../common/volume-index.ts';
+import { viewFor } from './cluster-view.ts';
 import { type Decision, decide, possibleNodes } from './decide-placement.ts';
 import type { ClaimBinder } from './devices/claim-binder.ts';
 import type { DevicePlans } from './devices/plan-devices.ts';
@@ -87,17 +88,7 @@ class Scheduler implements PodObserver {
   /** The cluster state for the decision on one pod. */
   #viewFor(info: PodInfo): ClusterView {
     const { client } = this.#context;
-    const nodes = this.#snapshot.nodesFor(info);
-    return {
-      nodeCount: nodes.length,
-      nodes: () => nodes,
-      zones: this.#snapshot.zones,
-      hasAntiAffinity: this.#snapshot.hasAntiAffinity,
-      services: (namespace) => client.informer('Service').list(namespace),
-      namespaceLabels: (name) => client.informer('Namespace').get({ name })?.metadata.labels ?? {},
-      runtimeHandler: (name) => client.informer('RuntimeClass').get({ name })?.handler,
-      storage: this.#volumes.view(),
-    };
+    return viewFor(info, { client, snapshot: this.#snapshot, storage: this.#volumes.view() });
   }
 
   async run(): Promise<void> {

@@ -68,6 +68,16 @@ export const NODE_HELP: HelpTable = {
       'To an address': "skein why connection web-0 '[2001:db8::1]:443'",
     },
   },
+  'what-if': {
+    summary: 'forecast which workloads stop if a machine dies',
+    group: GROUPS.inspect,
+    argumentNames: ['nodes'],
+    examples: {
+      'For each machine, list what would stop, and for how long': 'skein what-if',
+      'Ask about one machine': 'skein what-if node2',
+      'Get the forecast for a pipeline': 'skein what-if -o json',
+    },
+  },
   doctor: {
     summary: 'check this machine, and print remedies',
     group: GROUPS.inspect,

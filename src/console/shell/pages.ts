@@ -32,6 +32,11 @@ export const PAGES: readonly PageEntry[] = [
     View: lazy(() => import('../views/map-page.tsx').then((module) => module.MapPage)),
     link: { label: 'Map', icon: 'map' },
   },
+  {
+    name: 'what-if',
+    View: lazy(() => import('../overview/what-if-page.tsx').then((module) => module.WhatIfPage)),
+    link: { label: 'What if', icon: 'help' },
+  },
   ...FEATURE_VIEWS.flatMap(({ pages }) => pages),
   {
     name: 'actors',

@@ -75,7 +75,7 @@ async function answerPath(
   name: string,
   request: Parameters<RouteHandler>[0],
 ): Promise<unknown> {
-  const { rest, query, access } = request;
+  const { rest, query, access, signal } = request;
   if (name === 'leader' && rest === 'why') {
     // The whole answer is about nodes, so it cannot be filtered.
     access.require('get', { group: '', resource: 'nodes' });
@@ -90,6 +90,10 @@ async function answerPath(
   if (name === 'paths' && rest === '') {
     access.require('list', { group: '', resource: 'nodes' });
     return (await answers()).paths(query.text('node')).catch(asBadRequest);
+  }
+  if (name === 'what-if' && rest === '') {
+    access.require('list', { group: '', resource: 'nodes' });
+    return (await answers()).whatIf(query.text('node'), access, signal).catch(asBadRequest);
   }
   if (name === 'why' && (rest === 'object' || rest === 'connection')) {
     return answerWhy(await answers(), request).catch(asBadRequest);

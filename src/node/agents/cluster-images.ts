@@ -8,7 +8,7 @@ import { decompressed } from '../../../agents/node/common/decompressed.ts';
 import type { LoadedImages } from '../../../agents/node/image-folder/ports.ts';
 import type { DiskUse } from '../../../agents/node/pods/images/gc-policy.ts';
 import { plainName } from '../../../agents/node/pods/images/names.ts';
-import type { ImagePeers } from '../../../agents/node/pods/images/peer-images.ts';
+import type { ImagePeers, Offer } from '../../../agents/node/pods/images/peer-images.ts';
 import { PeerImages } from '../../../agents/node/pods/images/peer-images.ts';
 import type { Built } from '../../../agents/node/pods/images/platforms.ts';
 import { type Removal, removeImage } from '../../../agents/node/pods/images/removal.ts';
@@ -150,6 +150,15 @@ export class ClusterImages implements NodeImages {
           : await askPeer(mesh, LIST_IMAGES, { peer });
       return { images };
     });
+  }
+
+  /** The offers of this replica and of the others that answer in time. Never rejects. */
+  async offersOf(name: string, signal: AbortSignal): Promise<readonly Offer[]> {
+    const [own, others] = await Promise.all([
+      this.nodes.offerToPeer(name, signal).catch(() => undefined),
+      imagesOfReplicas(this.#components, 'replica').ask(name, signal),
+    ]);
+    return own ? [{ ...own, node: this.#nodeName }, ...others] : others;
   }
 
   /** Unpins and removes an image, by name or id, on every node that answers. */

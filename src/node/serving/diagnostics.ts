@@ -38,7 +38,15 @@ export function startNodeDiagnostics(
   }: Pick<ServerSources, 'companyCertificate'> &
     Pick<
       DiagnosticsComponents,
-      'client' | 'streamsFor' | 'lastLines' | 'journal' | 'actors' | 'status' | 'podPaths' | 'why'
+      | 'client'
+      | 'streamsFor'
+      | 'lastLines'
+      | 'journal'
+      | 'actors'
+      | 'status'
+      | 'podPaths'
+      | 'why'
+      | 'imageOffers'
     >,
 ): Diagnostics {
   const { mesh, inbox, consensus, store, cluster, nodeAddresses, site } = core;

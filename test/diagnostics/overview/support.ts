@@ -71,6 +71,8 @@ export class FakeMember {
         network: { clusterCidrs: [], serviceCidrs: [], networkPolicy: true },
         apiAddress: () => undefined,
         linkOf: () => ({ apiPort: 6443, isMetered: false }),
+        replacement: { defaultTolerationSeconds: 300, standIns: true },
+        imageOffers: async () => [],
         streamsFor: () => this.streams,
         lastLines: (query) => this.lastLines(query),
         status: () => this.#status(),

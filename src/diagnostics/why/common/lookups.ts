@@ -28,7 +28,7 @@ export function addWhyIndexes(client: WhyContext['client']): void {
 
 /** An object of a built-in kind. A user who may not get it does not learn whether it exists. */
 export function lookUp<K extends KindName>(
-  world: WhyContext,
+  world: Pick<WhyContext, 'client' | 'mayRead'>,
   kind: K,
   key: ObjectKey,
 ): KindMap[K] | 'missing' | 'hidden' {

@@ -8,7 +8,7 @@ import { lookUp } from './lookups.ts';
 import { refOf } from './refs.ts';
 
 /** The Deployment of a ReplicaSet's pod, the CronJob of a Job; without a controller, the object. */
-export function sourceOf(object: KubeObject, world: World): ObjectRef {
+export function sourceOf(object: KubeObject, world: Pick<World, 'client' | 'mayRead'>): ObjectRef {
   const owner = controllerOf(object);
   const hasTemplate = !['Pod', 'ReplicaSet', 'Job'].includes(object.kind ?? '');
   // A static pod belongs to its Node, but is written in a file.
