@@ -87,7 +87,7 @@ export function withUpFlags(command: Command): Command {
     .option('--containerd-store <host...>', 'use the containerd image store (Docker 28 or newer)')
     .option(
       '--oci-runtime <name>',
-      'what starts the containers: crun, runc, or auto (the default: crun where it works)',
+      'what starts the containers: runc (the default, as in Docker), crun, or auto (crun where it works)',
       oneOf('auto', 'crun', 'runc'),
     )
     .option('--stock-docker', 'run Docker as Debian installs it: with its bridge and firewall')

@@ -67,7 +67,7 @@ export type LabUpOptions = WantedDaemons & {
   readonly flags?: readonly string[];
   /** Default bare. */
   readonly docker?: DockerSetup;
-  /** Default auto, or that of the lab that exists. */
+  /** Default runc, or that of the lab that exists. */
   readonly ociRuntime?: OciRuntimeChoice | undefined;
   /** Enable faults of disks and clocks; needs a C compiler. Default false. */
   readonly faults?: boolean;
@@ -108,7 +108,7 @@ export async function labUp(options: LabUpOptions): Promise<string> {
       workers,
       witness: options.witness === true,
       docker,
-      ociRuntime: options.ociRuntime ?? 'auto',
+      ociRuntime: options.ociRuntime ?? 'runc',
       ...(!existing && (await daemonsOf(options, hosts))),
       faults,
       diskMib: options.diskMib,

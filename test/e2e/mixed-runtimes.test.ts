@@ -24,6 +24,7 @@ const cluster = await TestCluster.start(t, {
   nodes: 2,
   images: false,
   runtimes: { [CONTAINERD]: 'containerd' },
+  ociRuntime: 'auto',
 });
 const kubectl = (line: string) => cluster.kubectl(line.split(' '));
 const podOn = (host: string) => cluster.get<Pod>('pod', `on-${host}`);

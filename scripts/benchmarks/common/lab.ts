@@ -42,7 +42,7 @@ export type BenchLabOptions = {
    * The container runtime of all hosts. For containerd, the tests' version is used. Default docker.
    */
   readonly runtime?: RuntimeName;
-  /** Default auto. */
+  /** Default runc. */
   readonly ociRuntime?: OciRuntimeChoice;
 };
 

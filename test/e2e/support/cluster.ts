@@ -42,7 +42,7 @@ export type ClusterOptions = WantedDaemons & {
   readonly images?: boolean;
   /** The Docker setup of the hosts. Default bare. */
   readonly docker?: lab.DockerSetup;
-  /** Default auto. */
+  /** Default runc. */
   readonly ociRuntime?: OciRuntimeChoice;
   /** Enable faults of disks and clocks. Default false. */
   readonly faults?: boolean;
