@@ -15,13 +15,17 @@ export type SpareImage = {
   readonly usedOn: string;
   /** The replicas from which the node may copy the image. */
   readonly senders: readonly string[];
-  /** True if the node may ask the image's registry when no sender has the image. */
-  readonly mayPull: boolean;
+  /**
+   * The registry's digest of the image that the pods run. If no sender has the image, the node pulls
+   * by this digest. Without it no registry is asked.
+   */
+  readonly digest?: string | undefined;
   /** The size on `usedOn`; 0 if it is unknown. */
   readonly sizeBytes: number;
 };
 
-export const SPARE_STATES = ['kept', 'fetching', 'refused'] as const;
+/** `lost`: the image was kept, and has been removed since. */
+export const SPARE_STATES = ['kept', 'fetching', 'refused', 'lost'] as const;
 export type SpareState = (typeof SPARE_STATES)[number];
 
 /** The most entries in the list of one node. */

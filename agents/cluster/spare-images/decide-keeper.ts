@@ -11,6 +11,7 @@ import { firstUntolerated, TAINT_UNSCHEDULABLE } from '../../common/taints.ts';
 import { reaches } from '../../common/volume-matching.ts';
 import { volumeSpaceOf } from '../../common/volume-space.ts';
 import { listedImages } from '../common/node-images.ts';
+import { imagesToStart } from '../common/pod-images.ts';
 
 export type NeededImage = {
   readonly name: string;
@@ -47,24 +48,14 @@ const VERSION_LENGTH_MAX = 64;
  * container has got its image.
  */
 export function needOf(pod: Pod): { need: Need; versions: readonly string[] } | undefined {
-  const { metadata, spec, status } = pod;
+  const { metadata, spec } = pod;
   const containers = [...(spec.initContainers ?? []), ...spec.containers];
-  const statuses = [...(status?.initContainerStatuses ?? []), ...(status?.containerStatuses ?? [])];
   const images = new Map<string, { image: NeededImage; version: string }>();
-  for (const { name: container, image: name = '', imagePullPolicy } of containers) {
-    const version = statuses
-      .find((one) => one.name === container)
-      ?.imageID?.slice(-VERSION_LENGTH_MAX);
-    if (!version) return undefined;
-    const image = { name, isOnlyMounted: false, mayPull: imagePullPolicy !== 'Never' };
-    images.set(name, { image, version });
-  }
-  const mounted = containers.flatMap(({ volumeMounts = [] }) => volumeMounts.map((m) => m.name));
-  for (const volume of spec.volumes ?? []) {
-    const { reference: name, pullPolicy } = volume.image ?? {};
-    if (!name || images.has(name) || !mounted.includes(volume.name)) continue;
-    const image = { name, isOnlyMounted: true, mayPull: pullPolicy !== 'Never' };
-    images.set(name, { image, version: '' });
+  for (const { name, policy, isVolume, imageId = '' } of imagesToStart(pod)) {
+    if (!isVolume && imageId === '') return undefined;
+    if (isVolume && images.has(name)) continue;
+    const image = { name, isOnlyMounted: isVolume, mayPull: policy !== 'Never' };
+    images.set(name, { image, version: imageId.slice(-VERSION_LENGTH_MAX) });
   }
   const { nodeSelector, affinity: { nodeAffinity } = {}, tolerations } = spec;
   const need = {

@@ -28,7 +28,7 @@ import {
   type ControllerDeps,
   controller,
 } from '../common/controller.ts';
-import { listedImages } from '../common/node-images.ts';
+import { listedImages, registryDigest } from '../common/node-images.ts';
 import {
   type BoundVolume,
   couldRunOn,
@@ -61,6 +61,8 @@ type Plan = {
   isKept: boolean;
   /** The nodes that have refused in this round. The next round begins at `retryAtMs`. */
   readonly refusedBy: Set<string>;
+  /** True if a node has lost its copy in this round, which then does not end early. */
+  hasLost?: boolean;
   rounds: number;
   retryAtMs?: number | undefined;
 };
@@ -77,10 +79,12 @@ const NODE_SETTLE_MS = 120_000;
 const SEND_MS = 1_000;
 const POLL_MS = 5_000;
 const REFUSALS_MAX = 3;
+/** The most entries of one namespace in the list of one node. */
+const NAMESPACE_ENTRIES_MAX = SPARE_IMAGES_MAX / 4;
 const SEND_FAILURES_MAX = 3;
 const ROUND_BACKOFF = { initialMs: 30_000, maxMs: 3_600_000 };
 /** Queue keys, besides those of groups. */
-const [ALL, UNKEPT, LIST_OF] = ['all', 'unkept', 'list of '];
+const [ALL, UNKEPT, CROWDED, LIST_OF] = ['all', 'unkept', 'crowded', 'list of '];
 const DONE: ReconcileResult = { kind: 'done' };
 
 /** Creates the controller. */
@@ -106,6 +110,8 @@ class SpareImages {
   readonly #byKeeper = new Map<string, Set<Plan>>();
   /** The plans by the names of their ReplicatedVolumes. */
   readonly #byVolume = new Map<string, Set<Plan>>();
+  /** The keys of the groups that have no keeper because a node's list was full. */
+  readonly #crowded = new Set<string>();
   readonly #sendFailures = new Map<string, number>();
 
   constructor(context: ControllerContext, options: SpareImagesOptions) {
@@ -160,9 +166,11 @@ class SpareImages {
   async #reconcile(key: string, signal: AbortSignal): Promise<ReconcileResult> {
     if (key.startsWith(LIST_OF)) return this.#send(key.slice(LIST_OF.length), signal);
     if (key === ALL) for (const one of this.#groups.keys()) this.#queue.queue.addLater(one);
+    else if (key === CROWDED) for (const one of this.#crowded) this.#queue.queue.addLater(one);
     else if (key === UNKEPT) {
       for (const plan of this.#plans.values().filter(({ keeper }) => keeper === undefined)) {
-        beginRound(plan);
+        // A disk that fills up changes its Node's taints, which must not cut the backoff short.
+        if (!plan.hasLost) beginRound(plan);
         this.#queue.queue.addLater(plan.group.key);
       }
     } else return this.#decide(key);
@@ -171,6 +179,7 @@ class SpareImages {
 
   #decide(key: string): ReconcileResult {
     const { client, clock, random } = this.#context;
+    this.#crowded.delete(key);
     const plan = this.#updatePlan(key);
     if (plan === undefined) return DONE;
     const { usedOn, volumes, refusedBy } = plan;
@@ -186,13 +195,14 @@ class SpareImages {
       couldRunOn(need, volumes, node) &&
       mayUseLink(volumes, node) &&
       this.#isTrusted(node.metadata.name);
-    const isFree = ({ metadata: { name } }: Node) =>
-      !refusedBy.has(name) && this.#entriesOf(name) + need.images.length <= SPARE_IMAGES_MAX;
     const nodes = client.informer('Node');
     let keeper = plan.keeper === undefined ? undefined : nodes.get({ name: plan.keeper });
     if (!mayKeep(keeper)) {
       const candidates = refusedBy.size < REFUSALS_MAX ? nodes.list().filter(mayKeep) : [];
-      keeper = decideKeeper(need, usedOn, candidates.filter(isFree));
+      const unasked = candidates.filter(({ metadata }) => !refusedBy.has(metadata.name));
+      const free = unasked.filter(({ metadata }) => this.#hasEntriesFor(need, metadata.name));
+      keeper = decideKeeper(need, usedOn, free);
+      if (keeper === undefined && unasked.length > 0) this.#crowded.add(key);
     }
     this.#assign(plan, keeper?.metadata.name);
     if (keeper !== undefined || refusedBy.size === 0) return DONE;
@@ -230,7 +240,10 @@ class SpareImages {
     for (const name of [plan.keeper, keeper])
       if (name !== undefined) this.#queue.addAfter(LIST_OF + name, SEND_MS);
     if (keeper === plan.keeper) return;
-    if (plan.keeper !== undefined) leave(this.#byKeeper, plan.keeper, plan);
+    if (plan.keeper !== undefined) {
+      leave(this.#byKeeper, plan.keeper, plan);
+      if (this.#crowded.size > 0) this.#queue.addAfter(CROWDED, SETTLE_MS);
+    }
     if (keeper !== undefined) join(this.#byKeeper, keeper, plan);
     plan.keeper = keeper;
     plan.isKept = false;
@@ -258,7 +271,8 @@ class SpareImages {
       const own = unread?.splice(0, plan.group.need.images.length);
       if (plan.keeper !== name || (own === undefined && plan.isKept)) continue;
       plan.isKept = own?.every((state) => state === 'kept') ?? false;
-      if (own !== undefined && !own.includes('refused')) continue;
+      if (own?.includes('lost')) plan.hasLost = true;
+      else if (own !== undefined && !own.includes('refused')) continue;
       plan.refusedBy.add(name);
       this.#assign(plan, undefined);
       this.#queue.add(plan.group.key);
@@ -276,9 +290,13 @@ class SpareImages {
     return role === 'replica' || role === 'worker';
   }
 
-  #entriesOf(node: string): number {
-    const plans = [...(this.#byKeeper.get(node) ?? [])];
-    return plans.reduce((sum, { group }) => sum + group.need.images.length, 0);
+  #hasEntriesFor({ images, namespace }: Need, node: string): boolean {
+    let [all, ofNamespace] = [images.length, images.length];
+    for (const { group } of this.#byKeeper.get(node) ?? []) {
+      all += group.need.images.length;
+      if (group.need.namespace === namespace) ofNamespace += group.need.images.length;
+    }
+    return all <= SPARE_IMAGES_MAX && ofNamespace <= NAMESPACE_ENTRIES_MAX;
   }
 
   #volumesOf({ namespace, claims }: Need): readonly BoundVolume[] {
@@ -300,17 +318,19 @@ class SpareImages {
 function entriesOf({ group, usedOn, volumes }: Plan, replicas: readonly Node[]): SpareImage[] {
   const { images, namespace, pullSecrets } = group.need;
   return images.map(({ name, isOnlyMounted, mayPull }, at) => {
-    const { sizeBytes = 0, isPulled = false } = listedImages(usedOn).get(canonicalName(name)) ?? {};
+    const version = group.versions[at] ?? '';
+    const { sizeBytes = 0 } = listedImages(usedOn).get(canonicalName(name)) ?? {};
+    const digest = mayPull ? registryDigest(usedOn, name, version) : undefined;
     const maySend = (node: Node) => mayUseLink(volumes, node) && hasRoomToSend(node, sizeBytes);
     return {
       name,
-      version: group.versions[at] ?? '',
+      version,
       isOnlyMounted,
       namespace,
       pullSecrets,
       usedOn: usedOn.metadata.name,
       senders: replicas.filter(maySend).map(({ metadata }) => metadata.name),
-      mayPull: mayPull && isPulled,
+      ...(digest !== undefined && { digest }),
       sizeBytes,
     };
   });
@@ -318,6 +338,7 @@ function entriesOf({ group, usedOn, volumes }: Plan, replicas: readonly Node[]):
 
 function beginRound(plan: Plan): void {
   plan.refusedBy.clear();
+  plan.hasLost = false;
   plan.retryAtMs = undefined;
 }
 

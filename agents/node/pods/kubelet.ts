@@ -26,6 +26,7 @@ import { ImageVolumes } from './images/image-volumes.ts';
 import { Images } from './images/images.ts';
 import { Keyring } from './images/keyring.ts';
 import { imagesOf } from './images/names.ts';
+import { RegistryDigests } from './images/registry-digests.ts';
 import { SpareKeeper } from './images/spare-keeper.ts';
 import { imageDisk } from './images/store.ts';
 import type { KubeletMetrics } from './metrics.ts';
@@ -145,11 +146,12 @@ export class Kubelet {
       }),
     );
     const pressures = () => pressure.pressures();
+    const digests = this.#deps.imageStore && new RegistryDigests(this.#deps.imageStore, clock);
     const neededImages = async () => [...this.#imagesOfPods(), ...(await this.#spareNames())];
     const node = this.#spawn(
       'node-object',
       nodeBehaviour(
-        { client, runtime, clock, facts, devices, pressures, volumeSpace, neededImages },
+        { client, runtime, clock, facts, devices, pressures, volumeSpace, neededImages, digests },
         { ...this.#options, reserved: resources.reserved },
       ),
     );
@@ -304,13 +306,14 @@ export class Kubelet {
   }
 
   #spareKeeper(images: Images, { eviction }: NodeResources): SpareKeeper | undefined {
-    const { peerImages: peers, imageStore: store, runtime, log } = this.#deps;
+    const { peerImages: peers, imageStore: store, runtime, clock, log } = this.#deps;
     if (peers === undefined || store === undefined) return undefined;
     const policy = { ...COLLECTION_DEFAULTS, ...this.#options.imageCollection };
     return new SpareKeeper({
       peers,
       store,
       images,
+      clock,
       log,
       signal: this.#agent.signal,
       disk: (signal) => imageDisk(runtime, signal),

@@ -82,7 +82,7 @@ export const KEEP_IMAGES = declareMessage({
       pullSecrets: v.array(v.string()),
       usedOn: v.string(),
       senders: v.array(v.string()),
-      mayPull: v.boolean(),
+      digest: v.optional(v.string()),
       sizeBytes: amount,
     }),
     SPARE_IMAGES_MAX,

@@ -31,7 +31,7 @@ const OF_REPLICAS = {
       pullSecrets: ['pull'],
       usedOn: 'a',
       senders: ['a'],
-      mayPull: true,
+      digest: 'sha256:a',
       sizeBytes: 1,
     },
   ],

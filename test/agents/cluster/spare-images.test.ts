@@ -25,6 +25,7 @@ async function start(t: Test, nodes: readonly Node[]) {
   const sent: string[] = [];
   const answers: Record<string, SpareState | 'silent'> = {};
   const cluster: TestCluster = await TestCluster.start({
+    namespaces: ['default', 'shop'],
     agents: {
       spareImages: {
         roleOf: (name) => (name.startsWith('u') ? 'untrusted-worker' : 'replica'),
@@ -67,11 +68,12 @@ async function start(t: Test, nodes: readonly Node[]) {
     list,
     setStatus,
     keepers: () => [...lists].flatMap(([name, images]) => (images.length > 0 ? name : [])),
-    /** Adds a running pod, on `a` unless `spec` says otherwise. */
+    /** Adds a running pod, on `a` unless `spec` says otherwise. `shop-*` is in the namespace `shop`. */
     async run(name: string, spec: Partial<Pod['spec']> = {}, kind = 'ReplicaSet', imageID = 'id') {
       const made = pod(name, { nodeName: 'a', ...spec });
       const owner = { apiVersion: 'apps/v1', kind, name: 'web', uid: 'u', controller: true };
-      const metadata = { name, namespace: 'default', ownerReferences: kind ? [owner] : [] };
+      const namespace = name.startsWith('shop-') ? 'shop' : 'default';
+      const metadata = { name, namespace, ownerReferences: kind ? [owner] : [] };
       const created = await client.create('Pod', { ...made, metadata });
       const of = (containers: Pod['spec']['containers'] = []) =>
         containers.map(({ name, image = '' }) => {
@@ -108,7 +110,8 @@ t.test('spare images: one node keeps all images of a pod, until the pod is gone'
     images.map(({ name, isOnlyMounted }) => `${name} ${isOnlyMounted}`),
     ['init:1 false', 'app:1 false', 'model:1 true'],
   );
-  t.has(images[0], { usedOn: 'a', namespace: 'default', pullSecrets: ['pull'], mayPull: false });
+  t.has(images[0], { usedOn: 'a', namespace: 'default', pullSecrets: ['pull'] });
+  t.equal(images[0]?.digest, undefined);
   await c.remove('web');
   await c.pass(3);
   t.strictSame(c.keepers(), []);
@@ -211,4 +214,53 @@ t.test('spare images: nothing is sent until something changes for the copy', asy
   t.notOk(c.keepers().includes('c'), 'the keeper may only be restarting');
   await c.pass(30);
   t.ok(c.keepers().includes('c'));
+});
+
+t.test('spare images: a keeper may pull only the digest that the pods run', async (t) => {
+  const c = await start(t, [node('a'), node('b')]);
+  const [run, newer] = [`sha256:${'a'.repeat(64)}`, `sha256:${'b'.repeat(64)}`];
+  const images = [{ names: [`test@${newer}`, 'test:latest'] }, { names: [`test@${run}`] }];
+  await c.setStatus('a', { images });
+  await c.run('web', {}, 'ReplicaSet', `docker-pullable://test@${run}`);
+  await c.pass(10);
+  t.equal(c.lists.get('b')?.[0]?.digest, run);
+  await c.run('loaded', {}, 'ReplicaSet', `docker://sha256:${'c'.repeat(64)}`);
+  await c.pass(10);
+  t.strictSame(
+    c.lists.get('b')?.map(({ digest }) => digest),
+    [undefined],
+  );
+});
+
+t.test(
+  'spare images: a copy that is lost again and again is fetched ever more rarely',
+  async (t) => {
+    const c = await start(t, [node('a'), node('b')]);
+    c.answers['b'] = 'lost';
+    await c.run('web');
+    await c.pass(10);
+    t.strictSame(c.keepers(), []);
+    c.sent.length = 0;
+    for (let round = 0; round < 40; round++) {
+      const labels = { round: String(round) };
+      await c.client.patch('Node', { name: 'b' }, merge({ metadata: { labels } }));
+      await c.pass(15);
+    }
+    t.ok(c.sent.length > 0 && c.sent.length < 25, `${c.sent.length} messages`);
+  },
+);
+
+t.test('spare images: a namespace gets a part of a list, and waits for a free entry', async (t) => {
+  const c = await start(t, [node('a'), node('b')]);
+  const containers = Array.from({ length: 250 }, (_, at) => ({ name: `c${at}`, image: `i:${at}` }));
+  const kept = () => c.lists.get('b')?.flatMap((one) => (one.name === 'test' ? one.namespace : []));
+  await c.run('many', { containers });
+  await c.pass(35);
+  for (const name of ['web', 'shop-web'])
+    await c.run(name, { containers: [{ name: 'c', image: 'test' }] });
+  await c.pass(180);
+  t.strictSame(kept(), ['shop']);
+  await c.remove('many');
+  await c.pass(10);
+  t.strictSame(kept(), ['shop', 'default']);
 });

@@ -3,6 +3,7 @@
 import { canonicalName } from '../../../../src/resources/core/pod/image-name.ts';
 import { isNodeReady } from '../../../common/host-state.ts';
 import { listedImages } from '../../common/node-images.ts';
+import { imagesToStart } from '../../common/pod-images.ts';
 import type { NodeInfo } from '../node-info.ts';
 import type { ScorePlugin } from '../plugin.ts';
 
@@ -21,15 +22,12 @@ export const spareImages: ScorePlugin = {
   name: 'SpareImages',
   weight: 1,
   scale: 'none',
-  begin({ pod: { spec } }, cluster) {
+  begin({ pod }, cluster) {
     const nodes = cluster.nodes();
     const lost = lostNodes.get(nodes) ?? nodes.filter(({ node }) => !isNodeReady(node));
     lostNodes.set(nodes, lost);
     if (lost.length === 0) return undefined;
-    const names = [
-      ...[...(spec.initContainers ?? []), ...spec.containers].flatMap(({ image }) => image ?? []),
-      ...(spec.volumes ?? []).flatMap(({ image }) => image?.reference ?? []),
-    ].map(canonicalName);
+    const names = imagesToStart(pod).map(({ name }) => canonicalName(name));
     const hasAll = ({ node }: NodeInfo) => names.every((name) => listedImages(node).has(name));
     return lost.some(hasAll) ? (node) => (hasAll(node) ? SCORE : 0) : undefined;
   },

@@ -31,6 +31,11 @@ export function taggedName(text: string): string {
   return text.slice(text.lastIndexOf('/') + 1).includes(':') ? text : `${text}:latest`;
 }
 
+/** `app@sha256:12..` for any name of the repository `app`. */
+export function withDigest(text: string, digest: string): string {
+  return `${text.replace(/@.*$/, '').replace(/:[^/]*$/, '')}@${digest}`;
+}
+
 /** The reference to pull: without the tag if it has a digest. */
 export function pullName(text: string): string {
   return text.replace(/:[\w][\w.-]*@/, '@');

@@ -90,12 +90,17 @@ export type FetchOptions = {
   /** The id of the local image with this name. */
   readonly localId?: string | undefined;
   readonly onProgress?: (progress: PullProgress) => void;
-  /** Set for a spare copy, which is not pinned. `prepare` runs before the transfer, and may reject. */
+  /**
+   * Set for a spare copy, which is not pinned, and whose transfer ends with the caller's signal.
+   * `prepare` runs before the transfer, and may reject.
+   */
   readonly spare?: {
     readonly accepts: (offer: Offer) => boolean;
     readonly prepare: (choice: Choice) => Promise<void>;
   };
 };
+
+type TransferOptions = FetchOptions & { readonly tag: string };
 
 export type FetchOutcome =
   | { readonly kind: 'fetched'; readonly id: string; readonly from: string }
@@ -228,11 +233,11 @@ export class PeerImages {
       return { kind: 'none' };
     if (options.which === 'sideloaded' && !choice.isHandmade) return { kind: 'none' };
     await options.spare?.prepare(choice);
-    const key = `${choice.id} ${tag} ${anyArchitecture}`;
-    const running = this.#transfers.get(key) ?? this.#begin(choice, tag, options);
-    this.#transfers.set(key, running);
     const wasKnown = this.#foreign.has(choice.id);
-    const outcome = await running.finally(() => this.#transfers.delete(key));
+    // No pod joins the transfer of a spare copy, because that may be aborted.
+    const outcome = await (options.spare
+      ? this.#begin(choice, { ...options, tag }, signal)
+      : this.#join(choice, { ...options, tag }));
     // The image's configuration showed an architecture that its offer did not name and that this
     // node cannot run. Choose again: another offer may fit.
     const isNews = outcome.kind === 'failed' && !wasKnown && this.#foreign.has(choice.id);
@@ -325,10 +330,22 @@ export class PeerImages {
     return pins;
   }
 
-  async #begin(choice: Choice, name: string, options: FetchOptions): Promise<FetchOutcome> {
+  #join(choice: Choice, options: TransferOptions): Promise<FetchOutcome> {
+    const key = `${choice.id} ${options.tag} ${options.anyArchitecture ?? false}`;
+    const running = this.#transfers.get(key) ?? this.#begin(choice, options, this.#deps.stopping);
+    this.#transfers.set(key, running);
+    return running.finally(() => this.#transfers.delete(key));
+  }
+
+  async #begin(
+    choice: Choice,
+    options: TransferOptions,
+    signal: AbortSignal,
+  ): Promise<FetchOutcome> {
     const { log } = this.#deps;
+    const { tag: name } = options;
     try {
-      const from = await this.#transfer(choice, name, options);
+      const from = await this.#transfer(choice, options, signal);
       return { kind: 'fetched', id: choice.id, from: from.join(', ') };
     } catch (error) {
       log.warn({ image: name, error: messageOf(error) }, 'fetching an image from peers failed');
@@ -336,8 +353,12 @@ export class PeerImages {
     }
   }
 
-  async #transfer(choice: Choice, name: string, options: FetchOptions): Promise<readonly string[]> {
-    const { onProgress = () => {}, anyArchitecture, spare } = options;
+  async #transfer(
+    choice: Choice,
+    options: TransferOptions,
+    until: AbortSignal,
+  ): Promise<readonly string[]> {
+    const { tag: name, onProgress = () => {}, anyArchitecture, spare } = options;
     const { store, nodes, clock, log, stopping } = this.#deps;
     const { id, sizeBytes } = choice;
     await this.#checkFreeSpace(choice, stopping);
@@ -361,7 +382,7 @@ export class PeerImages {
           return presentLayers({ store, blobs: this.#blobs }, layers, stopping);
         },
       },
-      stopping,
+      until,
     );
     const startedMs = clock.monotonicMs();
     const { layers, from } = await transfer.run();

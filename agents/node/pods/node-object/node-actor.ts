@@ -12,6 +12,7 @@ import { ifFound } from '../../../common/writes.ts';
 import { withPatience, withTimeout } from '../common/deadlines.ts';
 import type { Devices } from '../devices/devices.ts';
 import type { Pressure } from '../eviction/pressure.ts';
+import type { RegistryDigests } from '../images/registry-digests.ts';
 import type { ContainerRuntime } from '../ports.ts';
 import type { NodeFacts } from './facts.ts';
 import {
@@ -40,6 +41,8 @@ export type NodeActorDeps = {
   readonly pressures: () => readonly Pressure[] | undefined;
   /** The images of the node's pods, and its spare images. Default none. */
   readonly neededImages?: () => Promise<readonly string[]>;
+  /** Default none: the Node lists every digest that the runtime shows. */
+  readonly digests?: RegistryDigests | undefined;
   /** Default none: the Node gets no annotation about its space for volumes. */
   readonly volumeSpace?: VolumeSpaceReporter | undefined;
 };
@@ -173,12 +176,13 @@ async function observeNode(
     (inner) => runtime.images(inner),
     (problem) => onOverdue(`listing its images: ${problem}`),
   );
+  const neededImages = (await deps.neededImages?.()) ?? [];
   return {
     facts,
     runtimeVersion: info.version,
     runtime: info,
-    images,
-    neededImages: await deps.neededImages?.(),
+    images: (await deps.digests?.filter(images, neededImages, signal)) ?? images,
+    neededImages,
     devices: deps.devices.counts(),
     pressures: deps.pressures(),
   };

@@ -333,8 +333,17 @@ t.test("scheduler: a lost node's pod goes to the node that has all its images", 
   const lost = { ...first, status: { ...first.status, conditions } };
   const incoming = pod('p', {
     initContainers: [{ name: 'init', image: 'init:1' }],
-    containers: [{ name: 'c', image: 'docker.io/library/app:1' }],
-    volumes: [{ name: 'model', image: { reference: 'model:1' } }],
+    containers: [
+      {
+        name: 'c',
+        image: 'docker.io/library/app:1',
+        volumeMounts: [{ name: 'model', mountPath: '/m' }],
+      },
+    ],
+    volumes: [
+      { name: 'model', image: { reference: 'model:1' } },
+      { name: 'unmounted', image: { reference: 'other:1' } },
+    ],
   });
   const pods = [on('c', pod('q'))];
   const others = [holding('b', 'app:1', 'init:1'), holding('c', ...all)];

@@ -1,5 +1,6 @@
 /** A node keeps images for the pods of another node. */
 
+import { once } from 'node:events';
 import t, { type Test } from 'tap';
 import { Images } from '../../../../../agents/node/pods/images/images.ts';
 import type { Keyring } from '../../../../../agents/node/pods/images/keyring.ts';
@@ -16,7 +17,8 @@ import { Cluster, type Node } from './peer-cluster.ts';
 
 const never = new AbortController().signal;
 const PRIVATE = 'registry.test/app:1';
-const PULLED = { digests: [`registry.test/app@sha256:${'a'.repeat(64)}`] };
+const digest = `sha256:${'a'.repeat(64)}`;
+const PULLED = { digests: [`registry.test/app@${digest}`] };
 const OWNER = { namespace: 'shop', pullSecrets: ['pull'] };
 const STRANGER = { namespace: 'other', pullSecrets: ['pull'] };
 
@@ -27,25 +29,41 @@ const order = (name: string, more: Partial<SpareImage> = {}): SpareImage => ({
   ...OWNER,
   usedOn: 'a',
   senders: ['a', 'c'],
-  mayPull: false,
   sizeBytes: 0,
   ...more,
 });
 
 /** The pod agent of a node. Its registry knows only the credentials of OWNER. */
 function agentOn({ store, images: peers }: Node) {
-  const world = { pulls: 0, isOffline: false, availableBytes: 1e9, ofPods: [] as string[] };
+  const world = {
+    pulls: 0,
+    isOffline: false,
+    availableBytes: 1e9,
+    capacityBytes: 1e9,
+    ofPods: [] as string[],
+    hanging: [] as AbortSignal[],
+  };
   const runtime = {
     name: 'docker' as const,
     image: async (name: string) => {
       const found = await store.find(name, never);
       return found && { ...found, user: '' };
     },
-    pull: async (name: string, auth: RegistryAuth | undefined): Promise<PullOutcome> => {
+    pull: async (
+      name: string,
+      auth: RegistryAuth | undefined,
+      signal: AbortSignal,
+    ): Promise<PullOutcome> => {
       world.pulls++;
+      if (name.startsWith('slow.test/')) {
+        world.hanging.push(signal);
+        await once(signal, 'abort');
+        signal.throwIfAborted();
+      }
       if (world.isOffline) return { kind: 'unreachable', message: 'no route' };
       if (auth?.username !== 'shop/pull') return { kind: 'refused', message: 'unauthorized' };
-      store.add(name, PULLED);
+      const contents = [name.includes('@') ? 'of the digest' : 'of the tag'];
+      store.add(name, { ...PULLED, contents, ...(name.includes('@') && { tags: [] }) });
       return { kind: 'pulled' };
     },
     info: () => Promise.reject(new Error('only a node with a proxy asks')),
@@ -60,20 +78,25 @@ function agentOn({ store, images: peers }: Node) {
     peers,
     store,
     images,
-    disk: async () => ({ capacityBytes: 1e9, availableBytes: world.availableBytes }),
+    disk: async () => ({
+      capacityBytes: world.capacityBytes,
+      availableBytes: world.availableBytes,
+    }),
     reservedBytes: () => 1_000,
     ofPods: () => world.ofPods,
     onKept() {},
+    // A turn lasts 50 ms.
+    clock: { ...systemClock, after: (_ms, work) => systemClock.after(50, work) },
     log: silentLogger,
     signal: never,
   });
   return {
     world,
-    /** Resolves with the final state. */
-    async keep(image: SpareImage) {
+    /** Resolves with the final state of the last image. */
+    async keep(...list: SpareImage[]) {
       let state: string | undefined;
       await until('the fetch', 10_000, async () => {
-        [state] = await keeper.keep([image], never);
+        state = (await keeper.keep(list, never)).at(-1);
         return state !== 'fetching';
       });
       return state;
@@ -156,7 +179,7 @@ t.test('spare images: a pod that only names a private image gains no right to it
   const { a, b, c, agent } = start(t);
   a.store.add(PRIVATE, PULLED);
   await agent.keep(order(PRIVATE));
-  const claimed = { ...STRANGER, mayPull: true, senders: ['a', 'b', 'c'] };
+  const claimed = { ...STRANGER, digest, senders: ['a', 'b', 'c'] };
   t.equal(await agent.keep(order(PRIVATE, { ...claimed, usedOn: 'c' })), 'refused');
   t.equal(await agent.start(PRIVATE, STRANGER), 'failed');
   const third = agentOn(c);
@@ -174,7 +197,7 @@ t.test('spare images: without a sender the copy is pulled, and guarded', async (
   const { a, agent } = start(t);
   a.store.add(PRIVATE, { ...PULLED, architecture: OTHER_ARCHITECTURE });
   t.equal(await agent.keep(order(PRIVATE)), 'refused');
-  t.equal(await agent.keep(order(PRIVATE, { mayPull: true })), 'kept');
+  t.equal(await agent.keep(order(PRIVATE, { digest })), 'kept');
   t.equal(await agent.start(PRIVATE, STRANGER), 'failed');
   t.equal(await agent.start(PRIVATE, OWNER, 'Never'), 'present');
 });
@@ -198,6 +221,58 @@ t.test('spare images: a copy needs a sender, and room above the reserve', async 
   agent.world.availableBytes = 1_301;
   t.equal(await agent.keep(order('app:1')), 'kept');
   await b.store.remove(id, never);
+  t.equal(await agent.keep(order('app:1')), 'lost');
   t.equal(await agent.keep(order('app:1')), 'kept');
-  t.equal(await idOn(b, 'app:1'), id, 'a copy that was removed is fetched again');
+  t.equal(
+    await idOn(b, 'app:1'),
+    id,
+    'a copy that was removed is fetched again when the leader asks again',
+  );
+});
+
+t.test('spare images: the copy is the image of the digest, wherever the tag is now', async (t) => {
+  const { a, b, c, agent } = start(t);
+  a.store.add(PRIVATE, {
+    contents: ['newer'],
+    digests: [`registry.test/app@sha256:${'b'.repeat(64)}`],
+  });
+  const id = c.store.add('expected:1', { contents: ['of the digest'] });
+  t.equal(await agent.keep(order(PRIVATE, { digest })), 'kept');
+  t.equal(await idOn(b, PRIVATE), id);
+});
+
+t.test('spare images: no registry is asked for a loaded image', async (t) => {
+  const { a, agent } = start(t);
+  await load(a, 'one');
+  t.equal(await agent.keep(order('app:1', { digest, senders: [] })), 'refused');
+  t.equal(agent.world.pulls, 0);
+});
+
+t.test('spare images: a slow pull holds up no other, and ends when it is dropped', async (t) => {
+  const { a, agent } = start(t);
+  await load(a, 'one');
+  const slow = order('slow.test/app:1', { digest, ...STRANGER });
+  t.equal(await agent.keep(slow, order('app:1', STRANGER)), 'kept', 'a copy from a peer');
+  t.equal(await agent.keep(slow, order(PRIVATE, { digest })), 'kept', "another namespace's pull");
+  const aborted = () => agent.world.hanging.map((signal) => signal.aborted);
+  t.strictSame(aborted(), [false]);
+  await agent.keep(order(PRIVATE, { digest }));
+  t.strictSame(aborted(), [true]);
+});
+
+t.test('spare images: the copies take at most a tenth of the disk', async (t) => {
+  const { a, agent } = start(t);
+  for (const name of ['x', 'y']) a.store.add(`${name}:1`, { contents: [name.repeat(100)] });
+  agent.world.capacityBytes = 1_999;
+  t.equal(await agent.keep(order('x:1'), order('y:1')), 'refused');
+  t.equal(await agent.keep(order('y:1')), 'kept', 'a released copy does not count');
+});
+
+t.test("spare images: an image that is named by its configuration's id stays kept", async (t) => {
+  const { b, agent } = start(t);
+  const configId = b.store.add('app:1');
+  const stored = await b.store.list(never);
+  b.store.list = async () => stored.map((image) => ({ ...image, id: digest }));
+  t.equal(await agent.keep(order(configId)), 'kept');
+  t.equal(await agent.keep(order(configId)), 'kept');
 });
