@@ -18,6 +18,9 @@ export type OutageReason =
   | 'BlockedByOriginal'
   | 'Preempted'
   // It is not known when it comes back.
+  | 'ImageFetch'
+  | 'ImageWithheld'
+  | 'PredecessorNotReady'
   | 'NotSimulated'
   // It stays down.
   | 'OnlyMachine'
@@ -42,8 +45,8 @@ export type Outage = {
   readonly workload: ObjectRef;
   readonly risk: Risk;
   /**
-   * The estimated time from the power cut until a new pod is Ready, without the transfer of
-   * `images` and the program's own start. Null if no such time is known.
+   * The estimated time from the power cut until a new pod is Ready, without the program's own
+   * start. Null if no such time is known.
    */
   readonly downSeconds: number | null;
   /** `downSeconds` in words: `about 5 s`, `about 5 min`, `stays down` or `unknown`. */

@@ -3,7 +3,7 @@
 import type { ReconcilerWatch } from '../../../src/client/reconciler.ts';
 import type { Client } from '../../../src/client/types.ts';
 import type { Pod } from '../../common/kinds.ts';
-import { whyNoStandIn } from '../../common/stand-ins.ts';
+import { type StandInWorld, whyNoStandIn } from '../../common/stand-ins.ts';
 
 /** Names the node for which a pod is leaving. The ReplicaSet gives such a pod a stand-in. */
 export const MOVING_TO = 'skein.io/moving-to';
@@ -16,14 +16,18 @@ export const VOLUME_CACHES: readonly ReconcilerWatch[] = [
 
 /** `isOn` is the setting `--stand-ins`. */
 export function mayHaveStandIn(client: Pick<Client, 'informer'>, pod: Pod, isOn: boolean): boolean {
-  const obstacle = whyNoStandIn(pod, {
+  return whyNoStandIn(pod, standInWorld(client, isOn)) === undefined;
+}
+
+/** The objects that `whyNoStandIn` reads, from the client's informers. */
+export function standInWorld(client: Pick<Client, 'informer'>, isOn: boolean): StandInWorld {
+  return {
     isOn,
     replicaSet: (namespace, name) => client.informer('ReplicaSet').get({ namespace, name }),
     deployment: (namespace, name) => client.informer('Deployment').get({ namespace, name }),
     claim: (namespace, name) => client.informer('PersistentVolumeClaim').get({ namespace, name }),
     volume: (name) => client.informer('PersistentVolume').get({ name }),
-  });
-  return obstacle === undefined;
+  };
 }
 
 export function isMoving({ metadata }: Pod): boolean {

@@ -5,7 +5,12 @@ import { canonicalName } from '../../resources/core/pod/image-name.ts';
 import { type Fate, staysDown } from './types.ts';
 
 /** A replica's answer that it has an image, and would give it to other nodes. */
-export type ImageOffer = { readonly node: string; readonly isHandmade: boolean };
+export type ImageOffer = {
+  readonly node: string;
+  readonly isHandmade: boolean;
+  /** True for a spare copy that no pod of that node has used. Default false. */
+  readonly isSpare?: boolean;
+};
 
 export type ImageFacts = {
   /** The dead machine. */
@@ -23,8 +28,8 @@ type Need = {
   readonly imageId?: string | undefined;
 };
 
-/** The pod's images that the status of `node` does not list. It lists only the largest. */
-export function unlistedImages(pod: Pod, node: string, isListed: ImageFacts['isListed']): Need[] {
+/** The pod's images that the status of `node` does not list, or that may be withheld there. */
+export function imagesInDoubt(pod: Pod, node: string, isListed: ImageFacts['isListed']): Need[] {
   const { initContainers = [], containers, volumes = [] } = pod.spec;
   const { initContainerStatuses = [], containerStatuses = [] } = pod.status ?? {};
   const statuses = [...initContainerStatuses, ...containerStatuses];
@@ -36,16 +41,22 @@ export function unlistedImages(pod: Pod, node: string, isListed: ImageFacts['isL
   const mounted = volumes.flatMap(({ image }) =>
     image ? { image: image.reference ?? '', policy: image.pullPolicy } : [],
   );
-  return [...run, ...mounted].filter(({ image }) => !isListed(node, canonicalName(image)));
+  return [...run, ...mounted].filter(
+    ({ image, policy }) => policy === 'Never' || !isListed(node, canonicalName(image)),
+  );
 }
 
 /** Returns `fate` with the images to fetch, or the obstacle of one that cannot be fetched. */
 export function decideImages(pod: Pod, fate: Fate, facts: ImageFacts): Fate {
   if (fate.kind !== 'moves') return fate;
   const images = new Set<string>();
-  for (const { image, policy, imageId } of unlistedImages(pod, fate.node, facts.isListed)) {
+  let withheld: string | undefined;
+  for (const { image, policy, imageId } of imagesInDoubt(pod, fate.node, facts.isListed)) {
     const offers = facts.offers.get(image) ?? [];
-    if (offers.some(({ node }) => node === fate.node)) continue;
+    const local = offers.find(({ node }) => node === fate.node);
+    // Only the node knows for which namespaces and pull secrets it keeps a registry's image.
+    if (policy === 'Never' && local?.isSpare && !local.isHandmade) withheld ??= image;
+    if (local || facts.isListed(fate.node, canonicalName(image))) continue;
     if (policy === 'Never') return staysDown({ reason: 'ImageNeverPulled', image });
     // The offers count first: with the containerd store, a loaded image has a digest too.
     const isHandmade = offers[0]?.isHandmade ?? (!!imageId && !imageId.includes('@'));
@@ -53,5 +64,6 @@ export function decideImages(pod: Pod, fate: Fate, facts: ImageFacts): Fate {
       return staysDown({ reason: 'ImageMissing', image });
     images.add(image);
   }
+  if (withheld) return staysDown({ reason: 'ImageWithheld', image: withheld });
   return images.size > 0 ? { ...fate, images: [...images] } : fate;
 }

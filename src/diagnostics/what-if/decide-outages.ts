@@ -4,7 +4,7 @@ import type { Outage, Risk } from '../../contracts/what-if.ts';
 import type { Pod } from '../../resources/generated/kinds.ts';
 import { identityOf } from '../why/common/refs.ts';
 import { describeFate } from './describe-fate.ts';
-import type { Casualty } from './types.ts';
+import type { Casualty, Obstacle } from './types.ts';
 
 export type DeadMachine = { readonly name: string; readonly isMetered: boolean };
 
@@ -18,19 +18,30 @@ const OPEN_VOLUME_MS = 2000;
 /** An outage up to this long is no warning. It leaves room for a fencing lease of 30 s. */
 const BRIEF_SECONDS_MAX = 60;
 
+/** These obstacles may pass by themselves, or may not exist. */
+const UNCERTAIN = new Set<Obstacle['reason']>([
+  'NotSimulated',
+  'PredecessorNotReady',
+  'ImageWithheld',
+]);
+
 /** The outage of a pod's workload, if that pod were the first to be back. */
 export function decideOutage(casualty: Casualty, machine: DeadMachine): Outage {
   const { workload, pod, fate } = casualty;
   const words = describeFate(casualty, machine.name);
   if (fate.kind === 'stays-down') {
     const { reason } = fate.obstacle;
-    const [risk, downtime] =
-      reason === 'NotSimulated'
-        ? (['warning', 'unknown'] as const)
-        : (['error', 'stays down'] as const);
+    const [risk, downtime] = UNCERTAIN.has(reason)
+      ? (['warning', 'unknown'] as const)
+      : (['error', 'stays down'] as const);
     return { workload, risk, downSeconds: null, downtime, reason, ...words };
   }
   const { wait, afterMs, node, images } = fate;
+  // The time depends on the size and the link, and the node may reach neither a registry nor a peer.
+  if (images) {
+    const unknown = { risk: 'warning', downSeconds: null, downtime: 'unknown' } as const;
+    return { workload, ...unknown, movesTo: node, images, reason: 'ImageFetch', ...words };
+  }
   const noticeMs = machine.isMetered ? METERED_NOTICE_MS : NOTICE_MS;
   const startMs = START_MS + (wait.reason === 'VolumeFailOver' ? OPEN_VOLUME_MS : 0);
   const seconds = Math.round((noticeMs + afterMs + startMs) / 1000) + probeDelaySeconds(pod);
@@ -42,10 +53,8 @@ export function decideOutage(casualty: Casualty, machine: DeadMachine): Outage {
     downSeconds: seconds,
     downtime: seconds < 120 ? `about ${seconds} s` : `about ${Math.round(seconds / 60)} min`,
     movesTo: node,
-    ...(images && { images }),
     reason: wait.reason,
-    cause: words.cause + (images ? `. That node has to fetch ${images.join(' and ')} first` : ''),
-    remedies: words.remedies,
+    ...words,
   };
 }
 

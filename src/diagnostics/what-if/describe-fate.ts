@@ -47,9 +47,14 @@ const WITHOUT_STAND_IN: Readonly<Record<WithoutStandIn, readonly [why: string, r
 };
 
 export function describeFate({ workload, fate }: Casualty, machine: string): Words {
-  return fate.kind === 'moves'
-    ? describeWait(fate.wait, workload, fate.node)
-    : describeObstacle(fate.obstacle, workload, machine);
+  if (fate.kind === 'stays-down') return describeObstacle(fate.obstacle, workload, machine);
+  const { wait, node, images = [] } = fate;
+  const { cause, remedies } = describeWait(wait, workload, node);
+  if (images.length === 0) return { cause, remedies };
+  return {
+    cause: `${cause}. That node has to fetch ${images.join(' and ')} first, which may be slow or fail`,
+    remedies: [...images.map((image) => spreadImage(image, machine)), ...remedies],
+  };
 }
 
 function describeWait(wait: Wait, workload: ObjectRef, node: string): Words {
@@ -112,7 +117,7 @@ function describeObstacle(obstacle: Obstacle, workload: ObjectRef, machine: stri
         text: 'Run it on a second node too, or as a Deployment without nodeName',
       });
     case 'JobFails':
-      return words('The lost pod counts as a failure, which exceeds the backoffLimit of its Job', {
+      return words('The lost pod fails its Job, by a backoff limit or by its podFailurePolicy', {
         text: 'Raise backoffLimit, or ignore the condition DisruptionTarget in a podFailurePolicy',
       });
     case 'ToleratesLoss':
@@ -154,6 +159,19 @@ function describeObstacle(obstacle: Obstacle, workload: ObjectRef, machine: stri
       return words(
         `The new pod's node lacks the image ${obstacle.image}, and its imagePullPolicy is Never`,
         edit(workload, 'Set the policy IfNotPresent, so that nodes copy the image from each other'),
+      );
+    case 'ImageWithheld':
+      return words(
+        `The new pod's node has ${obstacle.image} only as a spare copy, which may be for other pods, and its imagePullPolicy is Never`,
+        edit(workload, 'Set the policy IfNotPresent'),
+      );
+    case 'PredecessorNotReady':
+      return words(
+        `It gets no new pod before ${obstacle.pod} is Ready, as its pods start in order`,
+        {
+          text: 'See what keeps that pod from being Ready',
+          command: shell('skein', 'why', `pod/${obstacle.pod}`, '-n', workload.namespace ?? ''),
+        },
       );
     case 'NotSimulated': {
       const needs =

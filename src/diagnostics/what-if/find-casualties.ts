@@ -9,7 +9,7 @@ import {
 import { isNodeReady } from '../../../agents/common/host-state.ts';
 import { areMostNodesLost } from '../../../agents/common/stand-ins.ts';
 import { endsStep, type Steps } from '../../lib/event-loop/time-budget.ts';
-import { asLost } from './observe-departure.ts';
+import { asLost, staysOnMachine } from './observe-departure.ts';
 import { Rescheduling } from './rescheduling.ts';
 import { type Census, podOf, type Resident, stoppedBy } from './take-census.ts';
 import { type Casualty, type Fate, type Obstacle, type Replica, staysDown } from './types.ts';
@@ -33,7 +33,8 @@ export function* findCasualties(site: Site, question: Question): Steps<Casualty[
   const casualties: Casualty[] = [];
   for (const [resident, fate] of fates) {
     const { workload, isServing } = resident;
-    const pod = isServing && stopped.has(workload) ? podOf(resident, site) : undefined;
+    const counts = isServing && !fate.isFollower && stopped.has(workload);
+    const pod = counts ? podOf(resident, site) : undefined;
     const casualty = pod && { workload: workload.ref, pod, fate };
     if (casualty && isVisible(casualty)) casualties.push(casualty);
     yield;
@@ -45,7 +46,9 @@ function* withQuorum(site: Site, machine: string): Steps<Fates> {
   const { snapshot, byNode, lowestPriority } = site.census;
   const [host, residents = []] = [snapshot.node(machine), byNode.get(machine)];
   // This spares most machines of a large cluster the simulation.
-  const mayPreempt = residents.some(({ info }) => info.priority > lowestPriority);
+  const mayPreempt = residents.some(
+    ({ info }) => info.priority > lowestPriority && !staysOnMachine(info.pod),
+  );
   if (host === undefined || (!mayPreempt && stoppedBy(new Set(residents)).size === 0))
     return new Map();
   const lost = asLost(host.node);

@@ -39,6 +39,16 @@ type Machine = { readonly name: string; readonly title: string; readonly isLost:
 /** The outages that one answer lists, shared evenly among its machines. */
 const OUTAGES_MAX = 2000;
 
+const INDEXED_KINDS = [
+  'Pod',
+  'PersistentVolume',
+  'PersistentVolumeClaim',
+  'VolumeAttachment',
+  'CSIStorageCapacity',
+] as const;
+/** A new informer does not sync without a quorum, and the forecast must answer then too. */
+const SYNC_MS_MAX = 1000;
+
 /** By node. A census takes much memory in a large cluster, so forecasts take turns. */
 const turns = new KeyedMutex();
 
@@ -58,8 +68,7 @@ async function forecastNow(
   const { client, clock, replacement: settings } = sources;
   const { mayRead, signal } = question;
   const run = <T>(steps: Steps<T>) => runInSharedBudget({ clock, signal }, steps);
-  addVolumeIndexes(client);
-  addStorageIndexes(client);
+  await indexStorage(client, signal);
   const [status, nowMs] = [sources.status(), clock.nowMs()];
   const census = await run(takeCensus(sources));
   const site: Site = { client, settings, nowMs, census, storage: storageView(client) };
@@ -97,6 +106,16 @@ async function forecastNow(
   }
   const [worst] = machines.sort(byRisk);
   return { risk: worst?.risk ?? 'ok', time: new Date(nowMs).toISOString(), machines };
+}
+
+/** An index that is read before its informer has built it would be completed in a single turn. */
+async function indexStorage(client: Replica['client'], signal: AbortSignal): Promise<void> {
+  addVolumeIndexes(client);
+  addStorageIndexes(client);
+  const informers = INDEXED_KINDS.map((kind) => client.informer(kind));
+  const deadline = AbortSignal.any([signal, AbortSignal.timeout(SYNC_MS_MAX)]);
+  await Promise.allSettled(informers.map((one) => one.whenIndexed(deadline)));
+  for (const one of informers) if (one.synced) await one.whenIndexed(signal);
 }
 
 /** The nodes and then the witnesses, or the one that is `wanted`. */

@@ -1,11 +1,11 @@
 /**
- * Finds out which nodes have the images of one forecast. A Node's status lists only its largest
- * images and not their origin, so the replicas are asked about those that a new pod's node lacks.
+ * Finds out which nodes have the images of one forecast. A Node's status may omit images and does
+ * not tell their origin, so the replicas are asked about those that are in doubt.
  */
 
+import { listedImages } from '../../../agents/cluster/common/node-images.ts';
 import type { Snapshot } from '../../../agents/cluster/scheduler/snapshot.ts';
-import { canonicalName } from '../../resources/core/pod/image-name.ts';
-import { type ImageFacts, type ImageOffer, unlistedImages } from './decide-images.ts';
+import { type ImageFacts, type ImageOffer, imagesInDoubt } from './decide-images.ts';
 import type { Casualty } from './types.ts';
 
 export type ImageSurveySources = {
@@ -24,8 +24,6 @@ export class ImageSurvey {
   readonly #sources: ImageSurveySources;
   readonly #snapshot: Snapshot;
   readonly #offers = new Map<string, readonly ImageOffer[]>();
-  /** The canonical names in each node's status. */
-  readonly #listed = new Map<string, ReadonlySet<string>>();
   #waits = 0;
 
   constructor(sources: ImageSurveySources, snapshot: Snapshot) {
@@ -35,7 +33,7 @@ export class ImageSurvey {
 
   async askFor(casualties: readonly Casualty[], signal: AbortSignal): Promise<void> {
     const needs = casualties.flatMap(({ pod, fate }) =>
-      fate.kind === 'moves' ? unlistedImages(pod, fate.node, this.#isListed) : [],
+      fate.kind === 'moves' ? imagesInDoubt(pod, fate.node, this.#isListed) : [],
     );
     const names = [...new Set(needs.map(({ image }) => image))]
       .filter((name) => !this.#offers.has(name))
@@ -54,10 +52,7 @@ export class ImageSurvey {
   }
 
   readonly #isListed = (node: string, image: string): boolean => {
-    const listed =
-      this.#listed.get(node) ??
-      new Set(this.#snapshot.node(node)?.images.keys().map(canonicalName));
-    this.#listed.set(node, listed);
-    return listed.has(image);
+    const host = this.#snapshot.node(node);
+    return host !== undefined && listedImages(host.node).has(image);
   };
 }

@@ -1,6 +1,9 @@
 /** Asks the controllers' rules about one pod of a machine that is assumed dead. */
 
+import { standInWorld } from '../../../agents/cluster/common/stand-in-rule.ts';
 import { claimKeysOf } from '../../../agents/cluster/common/volume-index.ts';
+import { evaluateFailurePolicy } from '../../../agents/cluster/job/count.ts';
+import { earlierFailures } from '../../../agents/cluster/job/job-pod.ts';
 import { Revocations } from '../../../agents/cluster/node-lifecycle/revocations.ts';
 import {
   claimOf,
@@ -8,7 +11,8 @@ import {
   replicatedVolumeOfClaim,
   type StorageView,
 } from '../../../agents/cluster/scheduler/storage.ts';
-import type { Node, Pod, Taint } from '../../../agents/common/kinds.ts';
+import { ordinalOf } from '../../../agents/cluster/statefulset/identity.ts';
+import type { Job, Node, Pod, Taint } from '../../../agents/common/kinds.ts';
 import { controllerOf, isControlledBy } from '../../../agents/common/owners.ts';
 import { isForOneNode, mustEndFirst } from '../../../agents/common/single-writer.ts';
 import { whyNoStandIn } from '../../../agents/common/stand-ins.ts';
@@ -33,6 +37,7 @@ export type Loss = Replica & {
 const EVICTING: Taint = { key: TAINT_UNREACHABLE, effect: 'NoExecute' };
 const BARRING: Taint = { key: TAINT_UNREACHABLE, effect: 'NoSchedule' };
 const SILENT = { type: 'Ready', status: 'Unknown', reason: 'NodeStatusUnknown' };
+const DISRUPTED = { type: 'DisruptionTarget', status: 'True' };
 const KINDS_WITH_TEMPLATE = ['ReplicaSet', 'StatefulSet', 'Job', 'ReplicationController'] as const;
 
 /** The Node with the condition and the taint of a machine that has stopped answering. */
@@ -48,12 +53,7 @@ export function asLost(node: Node): Node {
 export function observeDeparture(pod: Pod, loss: Loss): DepartureFacts {
   const { client, storage, isEvictionHeld } = loss;
   const { defaultTolerationSeconds, standIns } = loss.settings;
-  const noStandIn = whyNoStandIn(pod, {
-    ...storage,
-    isOn: standIns,
-    replicaSet: (namespace, name) => client.informer('ReplicaSet').get({ namespace, name }),
-    deployment: (namespace, name) => client.informer('Deployment').get({ namespace, name }),
-  });
+  const noStandIn = whyNoStandIn(pod, standInWorld(client, standIns));
   const seconds = toleratedSeconds(pod, EVICTING, defaultTolerationSeconds);
   // The cluster's default toleration does not delay a fail-over of volumes.
   const ownMs = seconds === defaultTolerationSeconds ? 0 : (seconds ?? Infinity) * 1000;
@@ -68,20 +68,45 @@ export function observeDeparture(pod: Pod, loss: Loss): DepartureFacts {
   };
 }
 
+/** True for a bare pod, a static pod and a pod of a DaemonSet, which get no successor. */
+export function staysOnMachine(pod: Pick<Pod, 'metadata'>): boolean {
+  const kind = controllerOf(pod)?.kind;
+  return kind === undefined || kind === 'DaemonSet' || kind === 'Node';
+}
+
+/** The pods that must be Ready before a StatefulSet creates this one, the nearest first. */
+export function* predecessorsOf(pod: Pod, { client }: Replica): Generator<string> {
+  const owner = controllerOf(pod);
+  if (owner?.kind !== 'StatefulSet') return;
+  const { namespace = '', name } = pod.metadata;
+  const set = client.informer('StatefulSet').get({ namespace, name: owner.name });
+  if (set === undefined || set.spec.podManagementPolicy === 'Parallel') return;
+  const first = set.spec.ordinals?.start ?? 0;
+  for (let ordinal = (ordinalOf(set, name) ?? 0) - 1; ordinal >= first; ordinal--)
+    yield `${owner.name}-${ordinal}`;
+}
+
 /** Why no controller would create a pod for another node in place of this one. */
 export function ownerObstacle(pod: Pod, { client }: Replica): Obstacle | undefined {
   const owner = controllerOf(pod);
   if (owner === undefined) return { reason: 'NoController' };
-  if (owner.kind === 'DaemonSet' || owner.kind === 'Node') return { reason: 'BoundToMachine' };
+  if (staysOnMachine(pod)) return { reason: 'BoundToMachine' };
   const key = { namespace: pod.metadata.namespace ?? '', name: owner.name };
   const kind = KINDS_WITH_TEMPLATE.find((one) => one === owner.kind);
   const template = kind && client.informer(kind).get(key)?.spec.template;
   if (template?.spec.nodeName) return { reason: 'BoundToMachine' };
   const job = kind === 'Job' ? client.informer('Job').get(key) : undefined;
-  // A Job counts a deleted pod as failed, unless it has finer rules for failures.
-  if (job === undefined || job.spec.podFailurePolicy) return undefined;
-  const isLastTry = (job.status?.failed ?? 0) >= (job.spec.backoffLimit ?? Infinity);
-  return isLastTry ? { reason: 'JobFails' } : undefined;
+  return job && isLastTry(job, pod) ? { reason: 'JobFails' } : undefined;
+}
+
+/** True if the eviction of the pod fails its Job, or the pod's index. */
+function isLastTry(job: Job, pod: Pod): boolean {
+  const conditions = [DISRUPTED, ...(pod.status?.conditions ?? [])];
+  const { kind } = evaluateFailurePolicy(job, { ...pod, status: { ...pod.status, conditions } });
+  if (kind !== 'Count') return kind !== 'Ignore';
+  const { backoffLimit = Infinity, backoffLimitPerIndex = Infinity } = job.spec;
+  const failed = job.status?.failed ?? 0;
+  return failed >= backoffLimit || earlierFailures(pod).counted >= backoffLimitPerIndex;
 }
 
 /** The first claim whose data no surviving node has. */

@@ -16,7 +16,7 @@ import { seededRandom } from '../../lib/random.ts';
 import { chargeQuota } from '../../resources/core/quota/charge.ts';
 import type { ResourceQuota } from '../../resources/generated/kinds.ts';
 import { type Departure, decideDeparture } from './decide-departure.ts';
-import { type Loss, observeDeparture, ownerObstacle } from './observe-departure.ts';
+import { type Loss, observeDeparture, ownerObstacle, predecessorsOf } from './observe-departure.ts';
 import { type Census, podOf, type Resident } from './take-census.ts';
 import { type Fate, type Obstacle, staysDown, type Wait } from './types.ts';
 
@@ -44,6 +44,8 @@ export class Rescheduling {
   readonly #waiting = new Set<Successor>();
   /** By the uid of the new pod. */
   readonly #placed = new Map<string, Successor>();
+  /** The pods whose StatefulSet replaces another lost pod first. */
+  readonly #followers = new Set<Resident>();
   readonly #deletions = new Map<Resident, number>();
   /** By namespace, with the charges of this play. */
   readonly #quotas = new Map<string, readonly ResourceQuota[]>();
@@ -74,6 +76,8 @@ export class Rescheduling {
     for (const uid of this.#placed.keys()) snapshot.removePod(uid);
     for (const resident of this.#deletions.keys()) snapshot.setPod(resident);
     snapshot.setNode(before);
+    for (const [resident, fate] of this.#fates)
+      if (this.#followers.has(resident)) this.#fates.set(resident, { ...fate, isFollower: true });
     return this.#fates;
   }
 
@@ -110,6 +114,7 @@ export class Rescheduling {
   *#tryToPlace(successor: Successor, nowMs: number): Steps<boolean> {
     const { original, info, departure } = successor;
     yield;
+    if (!this.#isInTurn(successor)) return false;
     // A pod that replaces a deleted one takes over its share of the quotas.
     successor.isAdmitted ||= departure.deletedMs <= nowMs || this.#charge(info.pod);
     if (!successor.isAdmitted) {
@@ -130,6 +135,24 @@ export class Rescheduling {
     const isPreempted = departure.wait.reason === 'Preempted';
     this.#fates.set(original, staysDown({ reason, message: decision.message, isPreempted }));
     return false;
+  }
+
+  /** False while a StatefulSet waits for a pod of a lower ordinal, and so creates no successor. */
+  #isInTurn({ original, info }: Successor): boolean {
+    let serving: ReadonlyMap<string, Resident> | undefined;
+    for (const pod of predecessorsOf(info.pod, this.#loss)) {
+      serving ??= new Map(
+        original.workload.serving.map((one) => [one.info.pod.metadata.name, one]),
+      );
+      const predecessor = serving.get(pod);
+      if (predecessor && !this.#deletions.has(predecessor)) continue;
+      if (predecessor) this.#followers.add(original);
+      // A lost predecessor that has moved has waited for all lower ordinals itself.
+      if (predecessor && this.#fates.get(predecessor)?.kind === 'moves') return true;
+      this.#fates.set(original, staysDown({ reason: 'PredecessorNotReady', pod }));
+      return false;
+    }
+    return true;
   }
 
   #place(successor: Successor, node: string, afterMs: number): true {

@@ -41,6 +41,7 @@ export type Obstacle =
         | 'EvictionHeld'
         | 'NeedsFencing';
     }
+  | { readonly reason: 'PredecessorNotReady'; readonly pod: string }
   | { readonly reason: 'NotSimulated'; readonly needs: 'devices' | 'scheduler' }
   | {
       readonly reason: 'LocalVolume' | 'NoSecondCopy' | 'VolumeWithoutQuorum';
@@ -52,10 +53,16 @@ export type Obstacle =
       readonly message: string;
       readonly isPreempted: boolean;
     }
-  | { readonly reason: 'ImageMissing' | 'ImageNeverPulled'; readonly image: string };
+  | {
+      readonly reason: 'ImageMissing' | 'ImageNeverPulled' | 'ImageWithheld';
+      readonly image: string;
+    };
 
 /** What becomes of one pod. Times count from the moment at which the machine is declared lost. */
-export type Fate =
+export type Fate = {
+  /** True if its StatefulSet replaces another lost pod first, whose fate is thus the workload's. */
+  readonly isFollower?: boolean;
+} & (
   | {
       readonly kind: 'moves';
       readonly wait: Wait;
@@ -64,7 +71,8 @@ export type Fate =
       /** The images that `node` has to fetch. Default: none. */
       readonly images?: readonly string[];
     }
-  | { readonly kind: 'stays-down'; readonly obstacle: Obstacle };
+  | { readonly kind: 'stays-down'; readonly obstacle: Obstacle }
+);
 
 /** A pod of a workload that would have no Ready pod left. */
 export type Casualty = { readonly workload: ObjectRef; readonly pod: Pod; readonly fate: Fate };

@@ -21,6 +21,8 @@ const VOTERS = ['a', 'b', 'c'];
 export class FakeMember {
   readonly journal: SharedJournal;
   lost: readonly string[] = [];
+  /** The replicas that have every image. */
+  nodesWithImages = ['a', 'b'];
   /** Only a and b are members, and a is a learner. */
   isPair = false;
   witnesses: NodeStatusReport['witnesses'];
@@ -72,7 +74,7 @@ export class FakeMember {
         apiAddress: () => undefined,
         linkOf: () => ({ apiPort: 6443, isMetered: false }),
         replacement: { defaultTolerationSeconds: 300, standIns: true },
-        imageOffers: async () => [],
+        imageOffers: async () => this.nodesWithImages.map((node) => ({ node, isHandmade: false })),
         streamsFor: () => this.streams,
         lastLines: (query) => this.lastLines(query),
         status: () => this.#status(),

@@ -53,7 +53,7 @@ t.test(
       lines: [
         'ok: If a dies, 1 workload stops',
         '  Deployment default/web: about 5 s',
-        '    A stand-in starts on b. That node has to fetch web:1 first.',
+        '    A stand-in starts on b.',
         '    To have no outage, run a second pod on another node',
         '',
         'ok: If b dies, no workload stops',
@@ -61,6 +61,19 @@ t.test(
       code: 0,
     });
     await t.rejects(whatIf('x'), { message: 'there is no machine "x"; the cluster has a, b' });
+
+    member.nodesWithImages = ['a'];
+    t.strictSame(await whatIf('a'), {
+      lines: [
+        'warning: If a dies, 1 workload stops',
+        '  Deployment default/web: unknown',
+        '    A stand-in starts on b. That node has to fetch web:1 first, which may be slow or fail.',
+        '    Save the image on a, and load it on a replica for all nodes:',
+        '      docker save web:1 | skein image load --all-nodes -',
+        '    To have no outage, run a second pod on another node',
+      ],
+      code: 1,
+    });
 
     member.lost = ['c'];
     t.strictSame(await whatIf('b'), {

@@ -85,6 +85,7 @@ t.test('what-if: a pod is replaced by the first rule that applies to it', async 
 
 t.test('what-if: an image must come from a registry or from a surviving replica', async (t) => {
   const loaded = (...nodes: string[]) => nodes.map((node) => ({ node, isHandmade: true }));
+  const spare = { node: 'b', isSpare: true };
   type Row = { offers?: ImageOffer[]; imageID?: string; policy?: string; isListed?: boolean };
   const rows: readonly (readonly [Row, string])[] = [
     [{ offers: loaded('a') }, 'ImageMissing'],
@@ -95,6 +96,14 @@ t.test('what-if: an image must come from a registry or from a surviving replica'
     [{ offers: loaded('a', 'c'), policy: 'Never' }, 'ImageNeverPulled'],
     [{ offers: loaded('a', 'b'), policy: 'Never' }, 'present'],
     [{ offers: [{ node: 'a', isHandmade: false }] }, 'fetches app:1'],
+    [
+      { offers: [{ ...spare, isHandmade: false }], policy: 'Never', isListed: true },
+      'ImageWithheld',
+    ],
+    [{ offers: [{ ...spare, isHandmade: false }] }, 'present'],
+    [{ offers: [{ ...spare, isHandmade: true }], policy: 'Never' }, 'present'],
+    [{ offers: [{ node: 'b', isHandmade: false }], policy: 'Never' }, 'present'],
+    [{ policy: 'Never', isListed: true }, 'present'],
     [{ imageID: 'docker://sha256:1' }, 'ImageMissing'],
     [{ imageID: 'docker-pullable://app@sha256:1' }, 'fetches app:1'],
   ];
@@ -136,6 +145,9 @@ t.test('what-if: the time includes noticing and starting, and sets the risk', as
     [moves('FencingLease', 300_000), {}, 'warning 305 about 5 min'],
     [moves('FencingLease', 300_000), { kind: 'CronJob' }, 'ok 305 about 5 min'],
     [staysDown({ reason: 'NotSimulated', needs: 'devices' }), {}, 'warning null unknown'],
+    [staysDown({ reason: 'PredecessorNotReady', pod: 'db-0' }), {}, 'warning null unknown'],
+    [staysDown({ reason: 'ImageWithheld', image: 'app:1' }), {}, 'warning null unknown'],
+    [{ ...moves('StandIn'), images: ['app:1'] }, { kind: 'Job' }, 'warning null unknown'],
     [staysDown({ reason: 'JobFails' }), { kind: 'Job' }, 'error null stays down'],
   ] as const) {
     const { risk, downSeconds, downtime } = outageOf(fate, options);

@@ -48,12 +48,15 @@ const near = (rule: string, app: string, topologyKey: string) => ({
 /** Creates a workload, and waits until its pods are Ready. */
 async function run(scene: Scene, name: string, shape: Shape = {}): Promise<void> {
   const { kind = 'Deployment', cpu = '100m', annotations } = shape;
+  const { replicas = 1 } = (shape.spec ?? {}) as { replicas?: number };
   const labels = { app: name };
   const containers = [{ name: 'main', image: 'app:1', resources: { requests: { cpu } } }];
   const template = { metadata: { labels, annotations }, spec: { containers, ...shape.pod } };
   const selector = kind === 'Job' ? {} : { selector: { matchLabels: labels } };
   await create(scene, kind, name, { spec: { ...selector, template, ...shape.spec } });
-  await scene.settle(() => podsOf(scene, name).length > 0 && podsOf(scene, name).every(isPodReady));
+  await scene.settle(
+    () => podsOf(scene, name).length >= replicas && podsOf(scene, name).every(isPodReady),
+  );
 }
 
 const podsOf = ({ cluster }: Scene, app: string): Pod[] =>
@@ -77,6 +80,25 @@ const onReplicated =
     await setCopies(scene.client, copies);
     await run(scene, 'db', { kind: 'StatefulSet', pod: { ...DATA, ...more } });
   };
+
+/** Two leased pods on a. */
+const runPair =
+  (spec = {}) =>
+  async (scene: Scene) => {
+    await runLeased(scene, { spec: { replicas: 2, ...spec } });
+  };
+
+/** Leaves db-0 without its lease, so that it alone is not replaced. */
+async function disarmFirst(scene: Scene): Promise<void> {
+  const first = podsOf(scene, 'db').find(({ metadata }) => metadata.name === 'db-0') as Pod;
+  const conditions = first.status?.conditions?.filter(({ type }) => type === 'Ready');
+  await scene.client.patch(
+    'Pod',
+    first.metadata,
+    { type: 'merge', body: { status: { conditions } } },
+    { subresource: 'status' },
+  );
+}
 
 const onVolume = (source: object) => async (scene: Scene) => {
   const [common, storage] = [{ accessModes: ['ReadWriteOnce'], storageClassName: '' }, '1Gi'];
@@ -232,6 +254,43 @@ const SITUATIONS: Readonly<Record<string, Situation>> = {
     onA: (scene) => runLeased(scene).then(() => run(scene, 'queue', { kind: 'StatefulSet' })),
     outages: ['queue NeedsFencing', 'db FencingLease 39 b'],
   },
+  'an ordered StatefulSet is back with its first pod': {
+    onA: runPair(),
+    outages: ['db FencingLease 39 b'],
+  },
+  'an ordered StatefulSet stays down with its first pod': {
+    onA: runPair(),
+    later: disarmFirst,
+    outages: ['db NeedsFencing'],
+  },
+  'a parallel StatefulSet is back with any pod': {
+    onA: runPair({ podManagementPolicy: 'Parallel' }),
+    later: disarmFirst,
+    outages: ['db FencingLease 39 b'],
+  },
+  'an ordered StatefulSet waits for a pod that is not Ready': {
+    onA: runPair(),
+    async later(scene) {
+      const first = podsOf(scene, 'db').find(({ metadata }) => metadata.name === 'db-0') as Pod;
+      await scene.nodes.setReady(first, false);
+    },
+    outages: ['db PredecessorNotReady'],
+    cause: /before db-0 is Ready/,
+  },
+  'a podFailurePolicy saves a Job only if it ignores the disruption': {
+    async onA(scene) {
+      const onPodConditions = [{ type: 'DisruptionTarget', status: 'True' }];
+      for (const [name, backoffLimit, rule] of [
+        ['counts', 0, { action: 'Ignore', onExitCodes: { operator: 'In', values: [42] } }],
+        ['fails', 6, { action: 'FailJob', onPodConditions }],
+        ['ignores', 0, { action: 'Ignore', onPodConditions }],
+      ] as const) {
+        const spec = { backoffLimit, podFailurePolicy: { rules: [rule] } };
+        await run(scene, name, { kind: 'Job', spec, pod: { restartPolicy: 'Never' } });
+      }
+    },
+    outages: ['counts JobFails', 'fails JobFails', 'ignores Toleration 305 b'],
+  },
   'a CSI volume for one node needs a fencing lease': {
     onA: onVolume({ csi: { driver: 'san.example.com', volumeHandle: '1' } }),
     outages: ['db NeedsFencing'],
@@ -274,6 +333,12 @@ const SITUATIONS: Readonly<Record<string, Situation>> = {
     onA: running(),
     asking: { imageOffers: async () => [{ node: 'a', isHandmade: true }] },
     outages: ['web ImageMissing'],
+  },
+  'no surviving node has the image': {
+    onA: running(),
+    asking: { imageOffers: async () => [] },
+    outages: ['web ImageFetch b'],
+    cause: /has to fetch app:1/,
   },
   'most nodes would be lost': {
     onA: running(),

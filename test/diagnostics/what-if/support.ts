@@ -15,6 +15,8 @@ export type Asking = Partial<
   readonly away?: readonly string[];
 };
 
+const EVERYWHERE = [...'abcde'].map((node) => ({ node, isHandmade: false }));
+
 export function askForecast(client: ForecastSources['client'], asking: Asking): Promise<Forecast> {
   const members = ['a', 'b', 'c'].map((node) => ({
     node,
@@ -28,7 +30,7 @@ export function askForecast(client: ForecastSources['client'], asking: Asking): 
       replacement: asking.replacement ?? { defaultTolerationSeconds: 300, standIns: true },
       status: () => ({ peer: 'a', role: 'leader', members }) as never,
       linkOf: () => ({ isMetered: false }),
-      imageOffers: asking.imageOffers ?? (async () => []),
+      imageOffers: asking.imageOffers ?? (async () => EVERYWHERE),
     },
     { mayRead: () => true, signal: new AbortController().signal, ...asking },
   );

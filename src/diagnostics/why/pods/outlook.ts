@@ -4,6 +4,7 @@
  */
 
 import { isPodReady } from '../../../../agents/cluster/common/pods.ts';
+import { standInWorld } from '../../../../agents/cluster/common/stand-in-rule.ts';
 import { decideEviction } from '../../../../agents/cluster/node-lifecycle/decide-node-lifecycle.ts';
 import { admitsNode } from '../../../../agents/common/node-selectors.ts';
 import { controllerOf } from '../../../../agents/common/owners.ts';
@@ -11,7 +12,6 @@ import { mustEndFirst } from '../../../../agents/common/single-writer.ts';
 import {
   areMostNodesLost,
   type NoStandIn,
-  type StandInWorld,
   whyNoStandIn,
 } from '../../../../agents/common/stand-ins.ts';
 import { TAINT_OUT_OF_SERVICE } from '../../../../agents/common/taints.ts';
@@ -89,7 +89,7 @@ function tiedOutlook({ pod, node, world }: Stranded): Outlook | undefined {
 /** The outlook by the rules of the ReplicaSet and node lifecycle controllers. */
 function controllerOutlook(of: Stranded): Outlook {
   const { pod, node, world } = of;
-  const rules = standInWorld(world);
+  const rules = standInWorld(world.client, world.standIns ?? true);
   const obstacle = whyNoStandIn(pod, rules);
   if (obstacle === undefined && !pod.metadata.deletionTimestamp) return awaitedStandIn(of);
   const isSilent = findCondition(node, 'Ready')?.status === 'Unknown';
@@ -107,16 +107,6 @@ function controllerOutlook(of: Stranded): Outlook {
   return why
     ? { ...outlook, text: `it gets no stand-in, because ${why}; ${outlook.text}` }
     : outlook;
-}
-
-function standInWorld({ client, standIns = true }: World): StandInWorld {
-  return {
-    isOn: standIns,
-    replicaSet: (namespace, name) => client.informer('ReplicaSet').get({ namespace, name }),
-    deployment: (namespace, name) => client.informer('Deployment').get({ namespace, name }),
-    claim: (namespace, name) => client.informer('PersistentVolumeClaim').get({ namespace, name }),
-    volume: (name) => client.informer('PersistentVolume').get({ name }),
-  };
 }
 
 function awaitedStandIn({ pod, world }: Stranded): Outlook {

@@ -1,8 +1,8 @@
 /** Runs the scheduler's own filters for a pod, on the snapshot that every member maintains. */
 
 import { addVolumeIndexes } from '../../../../agents/cluster/common/volume-index.ts';
+import { viewFor } from '../../../../agents/cluster/scheduler/cluster-view.ts';
 import type { NodeInfo } from '../../../../agents/cluster/scheduler/node-info.ts';
-import type { ClusterView } from '../../../../agents/cluster/scheduler/plugin.ts';
 import { FILTERS } from '../../../../agents/cluster/scheduler/plugins/filters.ts';
 import { ReadySnapshot } from '../../../../agents/cluster/scheduler/ready-snapshot.ts';
 import type { PodInfo } from '../../../../agents/cluster/scheduler/requests.ts';
@@ -59,16 +59,11 @@ export function storageOf({ client }: World): StorageView {
 function* runFilters(info: PodInfo, world: World): Steps<readonly Verdict[]> {
   const { client } = world;
   const { snapshot } = ReadySnapshot.of(client);
-  const nodes = [...snapshot.nodesFor(info)];
-  const cluster: ClusterView = {
-    nodeCount: nodes.length,
-    nodes: () => nodes,
-    zones: snapshot.zones,
-    services: (namespace) => client.informer('Service').list(namespace),
-    runtimeHandler: (name) => client.informer('RuntimeClass').get({ name })?.handler,
-    namespaceLabels: (name) => client.informer('Namespace').get({ name })?.metadata.labels ?? {},
-    storage: storageOf(world),
-  };
+  // The snapshot changes between the steps, so the view keeps the nodes of this moment and does not
+  // rely on `hasAntiAffinity`.
+  const view = viewFor(info, { client, snapshot, storage: storageOf(world) });
+  const nodes = [...view.nodes()];
+  const cluster = { ...view, nodes: () => nodes, hasAntiAffinity: true };
   const verdicts = nodes.map((node) => {
     const distance = isStandIn(info) && isAway(node.node) ? AWAY_WEIGHT : 0;
     return { node, refusals: [] as Refusal[], distance };
