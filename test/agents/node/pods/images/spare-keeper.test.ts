@@ -252,8 +252,8 @@ t.test('spare images: a slow pull holds up no other, and ends when it is dropped
   const { a, agent } = start(t);
   await load(a, 'one');
   const slow = order('slow.test/app:1', { digest, ...STRANGER });
-  t.equal(await agent.keep(slow, order('app:1', STRANGER)), 'kept', 'a copy from a peer');
   t.equal(await agent.keep(slow, order(PRIVATE, { digest })), 'kept', "another namespace's pull");
+  t.equal(await agent.keep(slow, order('app:1', STRANGER)), 'kept', 'a copy from a peer');
   const aborted = () => agent.world.hanging.map((signal) => signal.aborted);
   t.strictSame(aborted(), [false]);
   await agent.keep(order(PRIVATE, { digest }));
