@@ -2,7 +2,7 @@
 
 import type { Pod } from '../../common/kinds.ts';
 
-type PodImage = {
+export type PodImage = {
   readonly name: string;
   readonly policy: string | undefined;
   readonly isVolume: boolean;

@@ -1,5 +1,6 @@
 /** Whether the node of a new pod can get the pod's images without the dead machine. Pure. */
 
+import { imagesToStart, type PodImage } from '../../../agents/cluster/common/pod-images.ts';
 import type { Pod } from '../../../agents/common/kinds.ts';
 import { canonicalName } from '../../resources/core/pod/image-name.ts';
 import { type Fate, staysDown } from './types.ts';
@@ -21,28 +22,14 @@ export type ImageFacts = {
   readonly offers: ReadonlyMap<string, readonly ImageOffer[]>;
 };
 
-type Need = {
-  readonly image: string;
-  readonly policy: string | undefined;
-  /** What the pod's status says of the running image. It has a digest if a registry knows it. */
-  readonly imageId?: string | undefined;
-};
-
 /** The pod's images that the status of `node` does not list, or that may be withheld there. */
-export function imagesInDoubt(pod: Pod, node: string, isListed: ImageFacts['isListed']): Need[] {
-  const { initContainers = [], containers, volumes = [] } = pod.spec;
-  const { initContainerStatuses = [], containerStatuses = [] } = pod.status ?? {};
-  const statuses = [...initContainerStatuses, ...containerStatuses];
-  const run = [...initContainers, ...containers].map(({ name, image = '', imagePullPolicy }) => ({
-    image,
-    policy: imagePullPolicy,
-    imageId: statuses.find((one) => one.name === name)?.imageID,
-  }));
-  const mounted = volumes.flatMap(({ image }) =>
-    image ? { image: image.reference ?? '', policy: image.pullPolicy } : [],
-  );
-  return [...run, ...mounted].filter(
-    ({ image, policy }) => policy === 'Never' || !isListed(node, canonicalName(image)),
+export function imagesInDoubt(
+  pod: Pod,
+  node: string,
+  isListed: ImageFacts['isListed'],
+): PodImage[] {
+  return imagesToStart(pod).filter(
+    ({ name, policy }) => policy === 'Never' || !isListed(node, canonicalName(name)),
   );
 }
 
@@ -51,7 +38,7 @@ export function decideImages(pod: Pod, fate: Fate, facts: ImageFacts): Fate {
   if (fate.kind !== 'moves') return fate;
   const images = new Set<string>();
   let withheld: string | undefined;
-  for (const { image, policy, imageId } of imagesInDoubt(pod, fate.node, facts.isListed)) {
+  for (const { name: image, policy, imageId } of imagesInDoubt(pod, fate.node, facts.isListed)) {
     const offers = facts.offers.get(image) ?? [];
     const local = offers.find(({ node }) => node === fate.node);
     // Only the node knows for which namespaces and pull secrets it keeps a registry's image.

@@ -35,7 +35,7 @@ export class ImageSurvey {
     const needs = casualties.flatMap(({ pod, fate }) =>
       fate.kind === 'moves' ? imagesInDoubt(pod, fate.node, this.#isListed) : [],
     );
-    const names = [...new Set(needs.map(({ image }) => image))]
+    const names = [...new Set(needs.map(({ name }) => name))]
       .filter((name) => !this.#offers.has(name))
       .slice(0, IMAGES_ASKED_MAX - this.#offers.size);
     while (names.length > 0 && this.#waits < WAITS_MAX) {
