@@ -37,6 +37,8 @@ export type ServicePortModel = {
   readonly nodePort: number | undefined;
   /** Seconds a client sticks to its backend; undefined without affinity. */
   readonly affinitySeconds: number | undefined;
+  /** True if the Service has affinity and further ports. Default false. */
+  readonly sharesAffinity?: boolean;
   /** Backends of the cluster IP. */
   readonly backends: readonly Backend[];
   /** Backends of external IPs and the node port, for clients outside the cluster. */
@@ -165,6 +167,7 @@ export function* modelService(
         port,
         nodePort: nodePort || undefined,
         affinitySeconds,
+        ...(affinitySeconds !== undefined && routed.length > 1 && { sharesAffinity: true }),
         ...backendsOf({ service, slices }, { family, servicePort }, from),
         ...(guard && { guard }),
       };

@@ -136,8 +136,9 @@ function pickerOf(
 }
 
 /**
- * Session affinity: a set of clients for each pod, which all ports and frontends of the Service
- * share. kube-proxy has a set for each port, and so sends one client to different pods.
+ * Session affinity: a set of clients per backend, shared by the port's frontends. A client that is
+ * new to the port follows a set per pod, which all ports of the Service share. That set alone would
+ * move sessions: if a port lacks the client's pod, the client gets into the sets of two pods.
  */
 function addAffinity(model: ServicePortModel, { traffic, backends }: Route, parts: Parts): string {
   const { ip, address } = SYNTAX[model.family];
@@ -147,21 +148,26 @@ function addAffinity(model: ServicePortModel, { traffic, backends }: Route, part
   // The kernel limits the set to 65,535 clients. With an explicit `size` it would preallocate for them.
   const definition = `{ type ${address}; flags dynamic,timeout; timeout ${timeout}; }`;
   const known: string[] = [];
+  const knownToPod: string[] = [];
   const random: string[] = [];
   for (const [index, backend] of backends.entries()) {
     const pod = backend.ip.replaceAll(':', '_');
     const target = `${prefix}/${pod}/${backend.port}`;
     // The timeout is part of the name, so that changing it creates a new set.
-    const clients = `affinity/${service}/${pod}/${timeout}`;
+    const clients = `${target}/${timeout}`;
+    const ofPod = model.sharesAffinity ? [`affinity/${service}/${pod}/${timeout}`] : [];
     const dnat = `meta l4proto ${model.protocol} dnat to ${joinHostPort(backend.ip, backend.port)}`;
-    parts.sets.push({ name: clients, definition });
-    // Two rules: `update` ends its rule when the set is full.
-    parts.chains.push({ name: target, rules: [`update @${clients} { ${ip} saddr }`, dnat] });
+    const sets = [clients, ...ofPod];
+    for (const name of sets) parts.sets.push({ name, definition });
+    // Separate rules: `update` ends its rule when the set is full.
+    const updates = sets.map((name) => `update @${name} { ${ip} saddr }`);
+    parts.chains.push({ name: target, rules: [...updates, dnat] });
     known.push(`${ip} saddr @${clients} goto ${target}`);
+    for (const name of ofPod) knownToPod.push(`${ip} saddr @${name} goto ${target}`);
     random.push(`numgen random mod ${backends.length - index} == 0 goto ${target}`);
   }
   const name = `${prefix}/${traffic}/${backends === model.clusterBackends ? 'cluster' : 'node'}`;
-  parts.chains.push({ name, rules: [...MARKING[traffic], ...known, ...random] });
+  parts.chains.push({ name, rules: [...MARKING[traffic], ...known, ...knownToPod, ...random] });
   return `goto ${name}`;
 }
 

@@ -142,6 +142,26 @@ t.test('proxy: a client with affinity reaches one pod on all ports of a Service'
   t.match([...reached].join(), /^(one|two)$/);
 });
 
+t.test('proxy: a port that only another pod serves moves no session', async (t) => {
+  const { hosts, one, two } = await cluster();
+  t.teardown(() => hosts.end());
+  await hosts.addPod('a', 'client');
+  const ports = [80, 81].map((port) => ({ name: `p${port}`, port }));
+  const services = [service('web', IP, { port: 80 }, { sessionAffinity: 'ClientIP', ports })];
+  const sliceOf = (ip: string, node: string, names: readonly string[]) => {
+    const whole = slice('web', [{ ip, node }]);
+    const metadata = { ...whole.metadata, name: `web-${node}` };
+    return { ...whole, metadata, ports: names.map((name) => ({ name, port: 8080 })) };
+  };
+  const old = sliceOf(two, 'b', ['p80']);
+  await hosts.act('a', { do: 'cluster', services, slices: [old] });
+  t.equal(await hosts.ask('client', IP, 80), 'two');
+  // The rules name the new pod first, because its address is the lower one.
+  await hosts.act('a', { do: 'cluster', slices: [old, sliceOf(one, 'a', ['p80', 'p81'])] });
+  t.equal(await hosts.ask('client', IP, 81), 'one');
+  t.equal(await hosts.ask('client', IP, 80), 'two');
+});
+
 t.test('proxy: host ports lead to the pod, and end with it', async (t) => {
   const { hosts } = await cluster();
   t.teardown(() => hosts.end());

@@ -42,7 +42,7 @@ t.test('ruleset: affinity keeps the clients of the backends that stay', async (t
   t.match(scriptOf(both), 'flags dynamic,timeout; timeout 60s; }', 'no size to preallocate');
   const script = scriptOf(fragmentOf({ affinitySeconds: 60, backends: [ONE] }), both);
   t.strictSame(script.match(/^\w+ set .*/gm), [
-    'delete set ip skein affinity/default/web/10.244.2.2/60s',
+    'delete set ip skein affinity/default/web/tcp/80/10.244.2.2/8080/60s',
   ]);
 });
 
@@ -94,7 +94,7 @@ t.test('ruleset: nothing is translated before the nodes were asked', async (t) =
 t.test('ruleset: long names are cut, and stay different', async (t) => {
   const names = ['http', 'https'].flatMap((end) => {
     const id = `${'n'.repeat(63)}/${'s'.repeat(58)}${end}/tcp/80`;
-    const { chains, sets } = fragmentOf({ id, affinitySeconds: 86_400 });
+    const { chains, sets } = fragmentOf({ id, affinitySeconds: 86_400, sharesAffinity: true });
     return [...chains, ...sets].map(({ name }) => name);
   });
   t.equal(new Set(names).size, names.length);
