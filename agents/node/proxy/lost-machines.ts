@@ -4,16 +4,17 @@
  */
 
 import type { Client, ReconcileResult } from '../../../src/client/types.ts';
-import { sleep } from '../../../src/lib/async.ts';
+import { abortableWait, sleep } from '../../../src/lib/async.ts';
 import { messageOf } from '../../../src/lib/errors.ts';
 import { collect, runYielding } from '../../../src/lib/event-loop/time-budget.ts';
 import { familyOf, hostCidr } from '../../../src/lib/ip.ts';
 import { findCondition } from '../../../src/resources/common/conditions.ts';
 import type { Node, Pod } from '../../../src/resources/generated/kinds.ts';
 import { isHostUp } from '../../common/host-state.ts';
+import { isUndialable } from '../../common/undialable.ts';
+import { volumeSpaceOf } from '../../common/volume-space.ts';
 import type { Members } from '../common/members.ts';
 import type { NodeAgentContext } from '../common/node-agent.ts';
-import { RESOLVER_PORT } from '../common/resolver-address.ts';
 import { type SyncQueue, syncQueue } from '../common/sync-queue.ts';
 import {
   endRefusalScript,
@@ -25,8 +26,13 @@ import {
 import type { ProxyKernel } from './ports.ts';
 
 export type LostMachinesDeps = NodeAgentContext & {
-  readonly kernel: Pick<ProxyKernel, 'nftables' | 'resetConnections' | 'answers'>;
-  readonly members: Pick<Members, 'get'>;
+  readonly kernel: Pick<
+    ProxyKernel,
+    'nftables' | 'resetConnections' | 'answers' | 'localAddresses'
+  >;
+  readonly members: Pick<Members, 'get' | 'isMetered'>;
+  /** Where to probe a node whose own API port is not known. */
+  readonly apiPort: number;
   /** May read pods. */
   readonly asNode: Client;
   /** True if the user's own CNI plugin gives pods their addresses, perhaps outside the podCIDRs. */
@@ -40,6 +46,12 @@ type Suspect = {
   readonly sinceMs: number;
   /** When to probe it next; 0 after news of it. */
   dueMs: number;
+  /** The round of probes that is under way. An answer aborts it. */
+  round?: AbortController | undefined;
+  /** True once its host has answered after the end of a round. */
+  isSlow?: boolean;
+  /** True if it was dead long before this agent started, and has not answered since. */
+  isLongDead?: boolean;
   /** Since when its host has answered no probe; undefined while it answers. */
   lostMs: number | undefined;
   /** True once the connections to it have been reset. */
@@ -51,6 +63,10 @@ type Suspect = {
  * clients have cached from DNS. After that the machine costs no more probes.
  */
 export const REFUSAL_MS = 60_000;
+/** The refusal is written anew this often, well within the lease of its rules. */
+const RENEWAL_MS = 3000;
+/** Far longer than REFUSAL_MS, because it is measured against the leader's clock. */
+const LONG_DEAD_MS = 600_000;
 /** A host is lost if it answers none of this many probes. */
 const PROBES = 5;
 const PROBE_INTERVAL_MS = 200;
@@ -58,10 +74,12 @@ const PROBE_INTERVAL_MS = 200;
 const PROBED_MAX = 16;
 /**
  * The pause after a suspect's host has answered; it grows with the age of the suspicion. A lost host
- * is probed without a pause, so that the refusal ends as soon as the host is back.
+ * is probed without a pause, so that the refusal ends as soon as the host is back, unless the
+ * probes cross a metered link.
  */
 const PAUSE_MS = 1000;
 const PAUSE_MS_MAX = 60_000;
+const METERED_PAUSE_MS = 10_000;
 
 /** One for each start of the proxy. It has no timer while all nodes are heard. */
 export class LostMachines {
@@ -71,12 +89,21 @@ export class LostMachines {
   #outOfReach: ReadonlySet<string> = new Set();
   /** True at the start too: the previous process may have left its tables. */
   #mayHaveTables = true;
+  /** The names of the nodes in the tables, and when to renew the lease. */
+  #refusal: { readonly names: string; readonly dueMs: number } | undefined;
 
   /** The first probe waits for `after`. */
   constructor(deps: LostMachinesDeps, after: Promise<unknown>) {
     this.#deps = deps;
     this.#queue = syncQueue(deps, { name: 'proxy-lost-machines', after, run: () => this.#run() });
-    deps.defer(deps.client.informer('Node').subscribe(({ key }) => this.#review(key.name)));
+    deps.defer(
+      deps.client.informer('Node').subscribe(({ type, key, object }) => {
+        this.#review(key.name);
+        // Only at first sight: the condition keeps its time if a machine dies long after its Skein.
+        const suspect = type === 'added' ? this.#suspects.get(key.name) : undefined;
+        if (suspect) suspect.isLongDead = isLongDead(object, deps.clock.nowMs());
+      }),
+    );
     deps.defer(() => this.#endRefusal());
   }
 
@@ -104,74 +131,118 @@ export class LostMachines {
     this.#queue.request();
   }
 
+  /** Does not wait for the probes, so that a slow suspect delays no verdict on another. */
   async #run(): Promise<ReconcileResult> {
-    const { clock } = this.#deps;
-    const due = this.#watched()
+    const { clock, background } = this.#deps;
+    const probed = this.#all().filter(({ suspect }) => suspect.round !== undefined).length;
+    const due = this.#waiting()
       .filter(({ suspect }) => suspect.dueMs <= clock.monotonicMs())
-      .sort((a, b) => a.suspect.dueMs - b.suspect.dueMs)
-      .slice(0, PROBED_MAX);
-    await Promise.all(due.map(({ node, suspect }) => this.#probe(node, suspect)));
-    const watched = this.#watched();
-    const lost = watched.filter(
-      ({ suspect }) => suspect.lostMs !== undefined && !this.#isGivenUp(suspect),
-    );
+      .sort((a, b) => a.suspect.dueMs - b.suspect.dueMs);
+    const room = Math.max(0, PROBED_MAX - probed);
+    for (const { node, suspect } of due.slice(0, room)) background(this.#probe(node, suspect));
+    const lost = this.#all().filter(({ suspect }) => suspect.lostMs !== undefined);
+    const refused = lost.filter(({ suspect }) => !this.#isGivenUp(suspect));
     // The refusal comes first, because it answers the packets that the reset provokes.
-    await (lost.length > 0 ? this.#refuse(lost.map(({ node }) => node)) : this.#endRefusal());
-    const fresh = lost.filter(({ suspect }) => !suspect.isReset);
+    await (refused.length > 0 ? this.#refuse(refused.map(({ node }) => node)) : this.#endRefusal());
+    const fresh = lost.filter(({ suspect }) => suspect.lostMs !== undefined && !suspect.isReset);
     if (fresh.length > 0) await this.#reset(fresh.map(({ node }) => node));
     for (const { suspect } of fresh) suspect.isReset = true;
-    if (watched.length === 0) return { kind: 'done' };
-    const nextMs = Math.min(...watched.map(({ suspect }) => suspect.dueMs));
+    // If no further probe may start, the end of a round requests the next run.
+    const next = due.length >= room ? [] : this.#waiting().map(({ suspect }) => suspect.dueMs);
+    const nextMs = Math.min(this.#refusal?.dueMs ?? Infinity, ...next);
+    if (nextMs === Infinity) return { kind: 'done' };
     return { kind: 'again', afterMs: Math.max(0, nextMs - clock.monotonicMs()) };
   }
 
-  /** The suspects to probe, now or later. One that is given up is probed only after news of it. */
-  #watched(): { node: Node; suspect: Suspect }[] {
+  #all(): { node: Node; suspect: Suspect }[] {
     return [...this.#suspects].flatMap(([name, suspect]) => {
       const node = this.#deps.client.informer('Node').get({ name });
-      return node && (suspect.dueMs === 0 || !this.#isGivenUp(suspect)) ? [{ node, suspect }] : [];
+      return node ? [{ node, suspect }] : [];
     });
   }
 
-  #isGivenUp({ lostMs = Infinity }: Suspect): boolean {
-    return this.#deps.clock.monotonicMs() - lostMs >= REFUSAL_MS;
+  /** The suspects that wait for a round. One that is given up is probed only after news of it. */
+  #waiting(): { node: Node; suspect: Suspect }[] {
+    return this.#all().filter(
+      ({ suspect }) => !suspect.round && (suspect.dueMs === 0 || !this.#isGivenUp(suspect)),
+    );
   }
 
+  #isGivenUp({ lostMs, isLongDead }: Suspect): boolean {
+    if (lostMs === undefined) return false;
+    return isLongDead === true || this.#deps.clock.monotonicMs() - lostMs >= REFUSAL_MS;
+  }
+
+  #isMetered(node: Node): boolean {
+    const { members, nodeName } = this.#deps;
+    const isHeard = [nodeName, node.metadata.name].some((name) => members.isMetered(name));
+    return isHeard || volumeSpaceOf(node)?.metered === true;
+  }
+
+  /** One round of probes, and its verdict. */
   async #probe(node: Node, suspect: Suspect): Promise<void> {
-    const { clock } = this.#deps;
-    const hasAnswered = await this.#answers(node);
-    const nowMs = clock.monotonicMs();
-    suspect.lostMs = hasAnswered ? undefined : (suspect.lostMs ?? nowMs);
-    suspect.isReset &&= !hasAnswered;
-    const pauseMs = Math.min(Math.max(PAUSE_MS, (nowMs - suspect.sinceMs) / 10), PAUSE_MS_MAX);
-    suspect.dueMs = hasAnswered ? nowMs + pauseMs : nowMs;
+    suspect.dueMs = Infinity;
+    const isSilent = await this.#isSilent(node, suspect);
+    suspect.round = undefined;
+    const nowMs = this.#deps.clock.monotonicMs();
+    if (isSilent && suspect.lostMs === undefined) {
+      suspect.lostMs = nowMs;
+      suspect.isReset = false;
+    }
+    const growingMs = Math.min(Math.max(PAUSE_MS, (nowMs - suspect.sinceMs) / 10), PAUSE_MS_MAX);
+    const whileLostMs = this.#isMetered(node) ? METERED_PAUSE_MS : 0;
+    suspect.dueMs = Math.min(suspect.dueMs, nowMs + (isSilent ? whileLostMs : growingMs));
+    this.#queue.request();
   }
 
   /**
-   * True if the node's kernel answers, through the tunnel or outside it. The probes are counted
-   * instead of timed, so that a stall of this process does not pass for silence.
+   * True if the node's kernel answers neither through the tunnel nor outside it. The probes are
+   * counted instead of timed, so that a stall of this process does not pass for silence.
    */
-  async #answers(node: Node): Promise<boolean> {
-    const { kernel, members, clock, signal } = this.#deps;
-    const port = members.get(node.metadata.name)?.apiPort ?? RESOLVER_PORT;
+  async #isSilent(node: Node, suspect: Suspect): Promise<boolean> {
+    const { kernel, members, apiPort, clock, signal } = this.#deps;
+    const port = members.get(node.metadata.name)?.apiPort ?? apiPort;
     const { tunnels, hosts } = lostAddressesOf([node], []);
     const addresses = [...tunnels.slice(0, 1), ...hosts.slice(0, 1)];
-    const answered = new AbortController();
-    const ended = AbortSignal.any([answered.signal, signal]);
+    const round = new AbortController();
+    suspect.round = round;
+    const ended = AbortSignal.any([round.signal, signal]);
+    const ask = async (address: string): Promise<void> => {
+      if (!(await kernel.answers(address, port))) return;
+      if (suspect.round !== round && !round.signal.aborted) suspect.isSlow = true;
+      this.#heard(suspect);
+    };
+    let first: Promise<unknown> | undefined;
     for (let probe = 0; probe < PROBES && !ended.aborted; probe++) {
-      for (const address of addresses) {
-        void kernel.answers(address, port).then((hasAnswered) => hasAnswered && answered.abort());
-      }
+      const asked = Promise.all(addresses.map(ask));
+      first ??= asked;
       await sleep(PROBE_INTERVAL_MS, clock, ended).catch(() => {});
     }
+    // On a link that may be slow, the first probe gets its whole deadline.
+    if (first !== undefined && (suspect.isSlow || isUndialable(node) || this.#isMetered(node))) {
+      await abortableWait(first, ended).catch(() => {});
+    }
     // Without an address to probe, or after the agent's stop, there is no evidence of a loss.
-    return ended.aborted || addresses.length === 0;
+    return !ended.aborted && addresses.length > 0;
   }
 
+  /** Takes in an answer of the suspect's host, which may belong to an earlier round. */
+  #heard(suspect: Suspect): void {
+    suspect.round?.abort();
+    suspect.isLongDead = false;
+    if (suspect.lostMs === undefined) return;
+    suspect.lostMs = undefined;
+    this.#queue.request();
+  }
+
+  /** Writes the tables only when needed: the syncers check their tables after each transaction. */
   async #refuse(nodes: readonly Node[]): Promise<void> {
-    const { kernel, podCidrs, log } = this.#deps;
+    const { kernel, podCidrs, clock, log } = this.#deps;
+    const names = nodes.map(({ metadata }) => metadata.name).join();
+    if (names === this.#refusal?.names && clock.monotonicMs() < this.#refusal.dueMs) return;
     const script = refusalScript(await this.#addressesOf(nodes), podCidrs());
     this.#mayHaveTables = true;
+    this.#refusal = { names, dueMs: clock.monotonicMs() + RENEWAL_MS };
     // Go on after a failure: a connection through a Service is also reset by another backend.
     await kernel.nftables.run(script).catch((error: unknown) => {
       log.warn({ error: messageOf(error) }, 'connections to a lost machine are not refused');
@@ -179,6 +250,7 @@ export class LostMachines {
   }
 
   async #endRefusal(): Promise<void> {
+    this.#refusal = undefined;
     if (!this.#mayHaveTables) return;
     const { kernel, podCidrs } = this.#deps;
     await kernel.nftables.run(endRefusalScript([...new Set(podCidrs().map(familyOf))]));
@@ -187,7 +259,8 @@ export class LostMachines {
 
   async #reset(nodes: readonly Node[]): Promise<void> {
     const { kernel, podCidrs, log } = this.#deps;
-    const isStranded = strandedAt(await this.#addressesOf(nodes), podCidrs());
+    const lost = await this.#addressesOf(nodes);
+    const isStranded = strandedAt(lost, podCidrs(), kernel.localAddresses());
     const connections = await kernel.resetConnections(isStranded);
     const names = nodes.map(({ metadata }) => metadata.name);
     log.info({ nodes: names, connections }, 'reset the connections to lost machines');
@@ -195,22 +268,48 @@ export class LostMachines {
 
   async #addressesOf(nodes: readonly Node[]): Promise<LostAddresses> {
     const { asNode, hasOwnCni, clock } = this.#deps;
-    if (!(await hasOwnCni())) {
-      const podCidrs = nodes.flatMap(({ spec }) => spec?.podCIDRs ?? []);
-      return lostAddressesOf(nodes, podCidrs);
-    }
-    const names = new Set(nodes.map(({ metadata }) => metadata.name));
-    const isThere = (pod: Pod) => names.has(pod.spec.nodeName ?? '') && hasOwnAddress(pod);
-    const pods = await runYielding(collect(asNode.informer('Pod').scan(), isThere), clock);
-    const ips = pods.flatMap(({ status }) => status?.podIPs ?? []).map(({ ip }) => hostCidr(ip));
-    return lostAddressesOf(nodes, ips);
+    const byCidr = lostAddressesOf(
+      nodes,
+      nodes.flatMap(({ spec }) => spec?.podCIDRs ?? []),
+    );
+    if (!(await hasOwnCni())) return byCidr;
+    const pods = await runYielding(collect(asNode.informer('Pod').scan(), hasOwnAddress), clock);
+    const { there, elsewhere } = await runYielding(podIpsByPlace(pods, nodes), clock);
+    return {
+      ...lostAddressesOf(nodes, there),
+      presumed: { cidrs: byCidr.pods, except: elsewhere },
+    };
   }
 }
 
-/** A node whose host answers the leader is no suspect: only its Skein process is down. */
-function isSuspect(node: Node, outOfReach: ReadonlySet<string>): boolean {
-  const isUnknown = findCondition(node, 'Ready')?.status === 'Unknown';
-  return isUnknown ? !isHostUp(node) : outOfReach.has(node.metadata.name);
+/** A node that is out of reach counts even if its host answers the leader: that may be outdated. */
+const isSuspect = (node: Node, outOfReach: ReadonlySet<string>): boolean =>
+  outOfReach.has(node.metadata.name) || isDeadToLeader(node);
+
+const isDeadToLeader = (node: Node): boolean =>
+  findCondition(node, 'Ready')?.status === 'Unknown' && !isHostUp(node);
+
+function isLongDead(node: Node, nowMs: number): boolean {
+  const sinceMs = Date.parse(findCondition(node, 'Ready')?.lastTransitionTime ?? '');
+  return isDeadToLeader(node) && nowMs - sinceMs >= LONG_DEAD_MS;
+}
+
+/** The CIDRs of the pods on `nodes`, and the IPs of all other pods. Yields for time slicing. */
+function* podIpsByPlace(
+  pods: readonly Pod[],
+  nodes: readonly Node[],
+): Generator<void, { there: string[]; elsewhere: Set<string> }> {
+  const names = new Set(nodes.map(({ metadata }) => metadata.name));
+  const there: string[] = [];
+  const elsewhere = new Set<string>();
+  for (const { spec, status } of pods) {
+    for (const { ip } of status?.podIPs ?? []) {
+      if (names.has(spec.nodeName ?? '')) there.push(hostCidr(ip));
+      else elsewhere.add(ip);
+    }
+    yield;
+  }
+  return { there, elsewhere };
 }
 
 /** The address of a pod that has ended may belong to another pod by now. */

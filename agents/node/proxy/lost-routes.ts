@@ -24,6 +24,11 @@ export type LostAddresses = {
   readonly tunnels: readonly string[];
   /** Their own addresses, which pods with `hostNetwork` have too. */
   readonly hosts: readonly string[];
+  /**
+   * With a user's CNI plugin: their podCIDRs, and the IPs that pods on other nodes are known to have.
+   * A worker knows too few pods, so the host's open connections to the rest are reset too.
+   */
+  readonly presumed?: { readonly cidrs: readonly string[]; readonly except: ReadonlySet<string> };
 };
 
 /** The rules end by themselves after this time, so that those of a dead process refuse nothing. */
@@ -54,19 +59,22 @@ export function lostAddressesOf(nodes: readonly Node[], pods: readonly string[])
 
 /**
  * Returns the test for a flow that a lost machine would have to answer. `podCidrs` are the ranges of
- * all pods. The host's direct connections to the machine itself, such as those of the mesh, of
- * volumes or of SSH, are not included: they have timeouts of their own.
+ * all pods, and `own` the host's addresses. The host's direct connections to the machine itself, such
+ * as those of the mesh, of volumes or of SSH, are not included: they have timeouts of their own.
  */
 export function strandedAt(
   lost: LostAddresses,
   podCidrs: readonly string[],
+  own: ReadonlySet<string>,
 ): (flow: Flow) => boolean {
   const [isLostPod, isPod] = [inRanges(lost.pods), inRanges(podCidrs)];
   const [tunnels, hosts] = [new Set(lost.tunnels), new Set(lost.hosts)];
+  const isPresumed = inRanges(lost.presumed?.cidrs ?? []);
   return ({ from, to, replyFrom: { ip, port } }) => {
     const isTranslated = ip !== to.ip || port !== to.port;
     if (tunnels.has(ip)) return isTranslated;
-    return hosts.has(ip) ? isTranslated || isPod(from.ip) : isLostPod(ip);
+    if (hosts.has(ip)) return isTranslated || isPod(from.ip);
+    return isLostPod(ip) || (own.has(from.ip) && isPresumed(ip) && !lost.presumed?.except.has(ip));
   };
 }
 
@@ -92,6 +100,8 @@ export function refusalScript(lost: LostAddresses, podCidrs: readonly string[]):
       ...to(lost.hosts, `${ip} saddr ${anyOf(allPods)} ${reset}`),
       ...to(machines, 'return'),
       ...to(lost.pods, reset),
+      // New connections pass, since a pod on another node may have such an address.
+      ...to(lost.presumed?.cidrs ?? [], `tcp flags & syn == 0 ${reset}`),
     ];
     return [
       deleteTableScript(lostTableOf(family)),

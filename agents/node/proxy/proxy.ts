@@ -42,7 +42,10 @@ import { ProxyTables } from './tables.ts';
 
 export type ProxyDeps = NodeAgentDeps & {
   readonly kernel: ProxyKernel;
-  readonly members: Pick<Members, 'get' | 'addresses' | 'follow' | 'followOutOfReach' | 'ownApi'>;
+  readonly members: Pick<
+    Members,
+    'get' | 'isMetered' | 'addresses' | 'follow' | 'followOutOfReach' | 'ownApi'
+  >;
   readonly hasOwnCni: LostMachinesDeps['hasOwnCni'];
   readonly ruleHealth: RuleHealth;
 };
@@ -52,6 +55,8 @@ export type ProxyOptions = ClusterRanges & {
    * False leaves Services to another proxy; host ports and masquerading stay. Default true.
    */
   readonly routesServices?: boolean;
+  /** The port of the cluster's API. Default 6443. */
+  readonly apiPort?: number;
   /** The table is read back and repaired this often. Default 30 s. */
   readonly verifyMs?: number;
   /** Longest wait before a refused transaction is tried again. Default 30 s, beginning with 1 s. */
@@ -170,7 +175,7 @@ class ServiceProxy {
       const others = { legacy: kernel.legacy?.(family), firewalls: kernel.firewalls };
       return forwardAdmission({ nftables, ...others, log, report }, family);
     });
-    const { routesServices = true } = options;
+    const { routesServices = true, apiPort = 6443 } = options;
     const tables = new ProxyTables({ ...deps, nftables }, options, routesServices);
     const report: ReportFinding = (...finding) => this.#report(...finding);
     const cluster = () => members.addresses();
@@ -233,7 +238,7 @@ class ServiceProxy {
       after: firstSync,
       run: () => this.#check(),
     });
-    this.#lost = new LostMachines({ ...deps, asNode, podCidrs }, firstSync);
+    this.#lost = new LostMachines({ ...deps, asNode, podCidrs, apiPort }, firstSync);
     deps.defer(() => this.#healthChecks.sync([]));
     this.#watch(asNode);
   }

@@ -38,7 +38,12 @@ export function agentOptions(
       clusterCidrs,
       serviceCidrs,
     },
-    proxy: { routesServices: config.serviceProxy === 'on', clusterCidrs, serviceCidrs },
+    proxy: {
+      routesServices: config.serviceProxy === 'on',
+      apiPort: config.apiPort,
+      clusterCidrs,
+      serviceCidrs,
+    },
     policy: { networkPolicy: config.networkPolicy, clusterCidrs, serviceCidrs },
     announcer: {
       enabled: config.loadBalancer === 'on',

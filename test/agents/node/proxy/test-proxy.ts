@@ -21,6 +21,8 @@ export type Surroundings = {
   readonly isApiFit?: () => boolean;
   /** Default: the built-in pod network. */
   readonly hasOwnCni?: boolean;
+  /** The names of the nodes on a metered link. Default: none. */
+  readonly metered?: readonly string[];
 };
 
 export type TestProxy = ReturnType<typeof testProxy>;
@@ -49,6 +51,7 @@ export function proxyPorts(around: Surroundings, { clusterCidrs, serviceCidrs }:
   const { isApiFit } = around;
   const members: ProxyDeps['members'] = {
     get: () => undefined,
+    isMetered: (name) => around.metered?.includes(name) ?? false,
     addresses: around.cluster ?? (() => rangesOnly),
     follow,
     ownApi: isApiFit && { isCurrent: isApiFit, isFit: isApiFit, follow },
