@@ -9,9 +9,13 @@ import type { Casualty, Obstacle, Wait, WithoutStandIn } from './types.ts';
 type Words = { readonly cause: string; readonly remedies: readonly Remedy[] };
 
 const LEASE_SECONDS_ADVISED = '30';
-const SECOND_POD = 'To have no outage, run a second pod on another node';
-const KEEP_QUORUM = { text: 'Give the cluster a quorum that survives the loss of this machine' };
+const SECOND_POD = 'To have no outage, run its pods on two nodes';
+const KEEP_QUORUM = {
+  text: "Keep the quorum without this machine, as the machine's own remedy says",
+};
 const ONE_AT_A_TIME = 'If two of its pods may run at once';
+/** An author who has chosen one of these may need a single pod, which a fencing lease guarantees. */
+const RUNS_ALONE: readonly WithoutStandIn[] = ['annotation', 'recreate', 'no-surge'];
 
 /** Why there is no stand-in, and what would allow one. */
 const WITHOUT_STAND_IN: Readonly<Record<WithoutStandIn, readonly [why: string, remedy: string]>> = {
@@ -76,7 +80,11 @@ function describeWait(wait: Wait, workload: ObjectRef, node: string): Words {
     case 'Toleration': {
       const [why, remedy] = WITHOUT_STAND_IN[wait.noStandIn];
       const cause = `A new pod starts on ${node} after its toleration of ${wait.seconds} s`;
-      return words(`${cause}. It gets no stand-in, because ${why}`, edit(workload, remedy));
+      const lease = RUNS_ALONE.includes(wait.noStandIn) ? [addLease(workload)] : [];
+      return {
+        cause: `${cause}. It gets no stand-in, because ${why}`,
+        remedies: [edit(workload, remedy), ...lease],
+      };
     }
     case 'BlockedByOriginal': {
       const cause = `A stand-in starts on ${node} only once the lost pod is deleted`;
@@ -211,7 +219,7 @@ function addLease(workload: ObjectRef): Remedy {
 
 function spreadImage(image: string, machine: string): Remedy {
   return {
-    text: `Save the image on ${machine}, and load it on a replica for all nodes`,
+    text: `A new workload gets a spare copy within a minute. If none comes, save the image on ${machine}, and load it on a replica for all nodes`,
     command: `${shell('docker', 'save', image)} | skein image load --all-nodes -`,
   };
 }
