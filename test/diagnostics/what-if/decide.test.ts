@@ -11,7 +11,10 @@ import { decideQuorum, type Voting } from '../../../src/diagnostics/what-if/deci
 import { type Fate, staysDown, type Wait } from '../../../src/diagnostics/what-if/types.ts';
 import { pod } from '../../agents/cluster/support.ts';
 
-const moves = (reason: 'StandIn' | 'VolumeFailOver' | 'FencingLease', afterMs = 0): Fate => ({
+const moves = (
+  reason: 'StandIn' | 'VolumeFailOver' | 'FencingLease',
+  afterMs = 0,
+): Extract<Fate, { kind: 'moves' }> => ({
   kind: 'moves',
   wait: { reason } satisfies Wait,
   afterMs,
