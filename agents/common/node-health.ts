@@ -31,6 +31,8 @@ export const CUT_OFF_REASON = 'CutOffFromLeader';
 
 /** The reason of Ready=False for a pod that is ready by its own probes, on a node out of service. */
 export const POD_ON_IMPAIRED_NODE = 'NodeImpaired';
+/** The reason of Ready=False that the leader gives the pods of a node that is down in any other way. */
+export const POD_ON_LOST_NODE = 'NodeNotReady';
 
 type Judged = Pick<Node, 'status'> | undefined;
 

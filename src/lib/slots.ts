@@ -11,6 +11,11 @@ export type SlotsOptions = {
   readonly slotsMax?: number;
   /** A slot counts as free after this long. Default 10 s. */
   readonly heldMsMax?: number;
+  /**
+   * Asked when a slot's time is over. True gives its holder that time again: more work at once would
+   * only slow down work that lacks processor time. Default: false.
+   */
+  readonly isKept?: (() => boolean) | undefined;
 };
 
 /**
@@ -22,6 +27,7 @@ const PASSES_MAX = 4;
 export class Slots {
   readonly #clock: Clock;
   readonly #heldMsMax: number;
+  readonly #isKept: SlotsOptions['isKept'];
   readonly #waiting = new Set<() => void>();
   readonly #waitingAhead = new Set<() => void>();
   #free: number;
@@ -32,6 +38,7 @@ export class Slots {
     this.#clock = clock;
     this.#free = options.slotsMax ?? 8;
     this.#heldMsMax = options.heldMsMax ?? 10_000;
+    this.#isKept = options.isKept;
   }
 
   /** Runs `work` when a slot is free. Rejects with code aborted when the signal fires while waiting. */
@@ -56,7 +63,11 @@ export class Slots {
       timer.cancel();
       this.#release();
     };
-    const timer: Timer = this.#clock.after(this.#heldMsMax, release);
+    const expire = () => {
+      if (this.#isKept?.()) timer = this.#clock.after(this.#heldMsMax, expire);
+      else release();
+    };
+    let timer: Timer = this.#clock.after(this.#heldMsMax, expire);
     try {
       return await work();
     } finally {

@@ -60,6 +60,24 @@ t.test('slots: a hung holder releases its slot exactly once', async (t) => {
   await last;
 });
 
+t.test('slots: a slow holder keeps its slot for as long as the option says so', async (t) => {
+  const clock = new VirtualClock();
+  let isKept = true;
+  const slots = new Slots(clock, { slotsMax: 1, heldMsMax: 1_000, isKept: () => isKept });
+  const works = [work(), work()];
+  const all = works.map(({ run }) => slots.run(run, signal));
+  await nextTurn();
+  clock.advance(5_000);
+  await nextTurn();
+  t.equal(works[1]?.started(), false);
+  isKept = false;
+  clock.advance(1_000);
+  await nextTurn();
+  t.equal(works[1]?.started(), true);
+  for (const { end } of works) end();
+  await Promise.all(all);
+});
+
 t.test('slots: an aborted waiter leaves the queue', async (t) => {
   const slots = new Slots(new VirtualClock(), { slotsMax: 1 });
   const [first, second, third] = [work(), work(), work()];

@@ -15,6 +15,7 @@ import {
   isOutOfService,
   isReadyButForItsNode,
   POD_ON_IMPAIRED_NODE,
+  POD_ON_LOST_NODE,
 } from '../../common/node-health.ts';
 import type { ControllerContext } from '../common/controller.ts';
 import { podsOn } from '../common/pod-index.ts';
@@ -43,7 +44,7 @@ export function markLostPods(context: ControllerContext): Reconciler {
       const mayWork = isOutOfService(client.informer('Node').get({ name: node }));
       const isUnmarked = (pod: Pod) => isPodReady(pod) || (!mayWork && isReadyButForItsNode(pod));
       const unmarked = await runInSharedBudget(context, collect(pods, isUnmarked));
-      const reason = mayWork ? POD_ON_IMPAIRED_NODE : 'NodeNotReady';
+      const reason = mayWork ? POD_ON_IMPAIRED_NODE : POD_ON_LOST_NODE;
       if (isDown(node))
         await Promise.all(unmarked.map((pod) => markNotReady(context, pod, reason)));
       return { kind: 'done' };

@@ -123,8 +123,9 @@ export class Kubelet {
       },
     };
     await services.volumes.init();
-    const { evidence, probeNetwork } = this.#deps;
-    if (evidence) this.#agent.defer(addStartProbes({ ...services, evidence, probeNetwork }));
+    const { evidence, probeNetwork, isCrowded } = this.#deps;
+    if (evidence)
+      this.#agent.defer(addStartProbes({ ...services, evidence, probeNetwork, isCrowded }));
     const volumes = () => pods()?.flatMap((pod) => services.volumes.statesOf(pod));
     metrics.watchVolumes(() => volumes() ?? [], signal);
     this.volumes = services.volumes;
@@ -425,9 +426,9 @@ export class Kubelet {
         events: recorderOn(events),
         availableMemory: this.#deps.availableMemory ?? availableMemory,
       }),
-      slots: new Slots(clock, slots),
+      slots: new Slots(clock, { ...slots, isKept: this.#deps.isCrowded }),
       metrics,
-      removalSlots: new Slots(clock, slots),
+      removalSlots: new Slots(clock, { ...slots, isKept: this.#deps.isCrowded }),
     };
   }
 }

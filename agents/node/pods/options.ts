@@ -36,6 +36,8 @@ export type PodsAgentDeps = Omit<NodeAgentDeps, 'nodeName'> & {
   readonly details: () => Promise<NodeDetails>;
   /** Reads the node's available memory in bytes. Default: MemAvailable of /proc/meminfo. */
   readonly availableMemory?: () => Promise<number | undefined>;
+  /** Tells whether the machine's processors are overloaded now. Default: they never are. */
+  readonly isCrowded?: () => boolean;
   /** Default: TCP from this process's network namespace. */
   readonly dialer?: Dialer;
   /** Default none: the runtime and the start of sandboxes are not probed. */

@@ -13,6 +13,7 @@ import type { Client } from '../../client/types.ts';
 import { checkDocker } from '../../host/doctor/docker-checks.ts';
 import { checkRegistries } from '../../host/doctor/registry-checks.ts';
 import { SkeinError } from '../../lib/errors.ts';
+import { isCrowded } from '../../lib/linux/threads.ts';
 import type { Logger } from '../../lib/logger.ts';
 import type { CommonCore, NodeContext } from '../context.ts';
 import type { ClusterImages } from './cluster-images.ts';
@@ -94,6 +95,7 @@ export async function openPodPorts(
     vault,
     tokens: api.tokens(client, log),
     details: () => collector.details(),
+    isCrowded,
   };
 }
 

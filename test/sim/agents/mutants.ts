@@ -113,6 +113,11 @@ export const clusterMutants: readonly Mutant[] = [
       '!isAway(nodeOf(pod) ?? { spec: {} })',
     ],
   ),
+  standIns('they start while most nodes are lost', { kind: 'most silent' }, [
+    'common/stand-ins.ts',
+    'return 2 * nodes',
+    'return 0 * nodes',
+  ]),
   standIns('one ends before its original is ready', { kind: 'reboot' }, [
     'cluster/replicaset/decide-place.ts',
     'if (availableInMs(first) === 0) {',

@@ -95,6 +95,8 @@ async function strike(
         nodes.get(id)?.stopHeartbeats();
         const machine = machines.get(id);
         if (machine) machine.answersProbes = false;
+        // One after the other, so that the last ones are lost long after half of them were.
+        await pass(3_000, 4_000);
       }
       await pass(DELETION_MS, WAIT_MS_MAX);
       for (const host of others) {

@@ -1,6 +1,7 @@
 /** Reads the eviction signals from a few small files and statfs; walks no directories. */
 
 import { readFile, stat, statfs } from 'node:fs/promises';
+import { threadsOf } from '../../../../src/lib/linux/threads.ts';
 import type { ControlGroups } from '../ports.ts';
 import type { Observation, Observations } from './pressure.ts';
 import type { Signal } from './thresholds.ts';
@@ -58,10 +59,10 @@ export function memoryOf(meminfo: string): Observation {
   return { available: bytes('MemAvailable'), capacity: bytes('MemTotal') };
 }
 
-/** From the fourth field of /proc/loadavg: runnable/total. */
+/** `loadavg` is the text of /proc/loadavg. */
 export function processesOf(loadavg: string, capacity: number): Observation | undefined {
-  const all = /^\S+ \S+ \S+ \d+\/(\d+) /.exec(loadavg)?.[1];
-  return all === undefined ? undefined : { available: capacity - Number(all), capacity };
+  const all = threadsOf(loadavg)?.all;
+  return all === undefined ? undefined : { available: capacity - all, capacity };
 }
 
 type Disk = { readonly bytes: Observation; readonly inodes: Observation };

@@ -122,7 +122,7 @@ export function nodeResources(
  * that none of them finishes. With fewer slots each may be held longer: if slow starts lost their
  * slots as early, more would run at once, and each would be slower still.
  */
-export function slotsFor(memoryBytes: number): Required<SlotsOptions> {
+export function slotsFor(memoryBytes: number): { slotsMax: number; heldMsMax: number } {
   const fitting = Math.floor(memoryBytes / MEMORY_BYTES_PER_SLOT);
   const slotsMax = Math.max(1, Math.min(SLOTS_MAX, fitting));
   return { slotsMax, heldMsMax: Math.round((SLOT_HELD_MS * SLOTS_MAX) / slotsMax) };

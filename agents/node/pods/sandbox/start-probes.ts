@@ -14,11 +14,17 @@ type Ports = Pick<PodServices, 'runtime' | 'clock' | 'settings'> & {
   readonly evidence: Evidence;
   /** Returns the network for the test sandbox, or undefined if the test must not use one. */
   readonly probeNetwork?: (() => Promise<PodNetwork | undefined>) | undefined;
+  readonly isCrowded?: (() => boolean) | undefined;
 };
 
 const RUNTIME_PERIOD_MS = 10_000;
 /** A small machine that starts many pods needs several seconds for each sandbox. */
 const SANDBOX_PATIENCE_MS = 15_000;
+/**
+ * Overloaded processors excuse a test sandbox for this long. The excuse ends, because a machine can
+ * be overloaded for ever, and its runtime may hang all the same.
+ */
+const CROWDED_PATIENCE_MS = 60_000;
 const PROBE_NAME = 'skein-probe';
 /** No container has this label, so the runtime's answer is short on any node. */
 const UNUSED_LABEL = 'dev.skein.none=true';
@@ -31,7 +37,10 @@ const TAKEN_BY_PODS = /no space left on device|disk quota exceeded|no IP address
 
 /** Adds both probes. Returns the function that removes them. */
 export function addStartProbes(ports: Ports): () => void {
-  const { evidence, runtime } = ports;
+  const { evidence, runtime, clock, isCrowded = () => false } = ports;
+  // The runtime may keep its files on any disk.
+  const diskLoad = diskLoadMeter();
+  let startedMs = 0;
   const ofRuntime: Probe = {
     what: 'a request to the container runtime',
     periodMs: RUNTIME_PERIOD_MS,
@@ -40,9 +49,13 @@ export function addStartProbes(ports: Ports): () => void {
   const ofSandbox: Probe = {
     what: 'the start of a test sandbox',
     patienceMs: SANDBOX_PATIENCE_MS,
-    // The runtime may keep its files on any disk.
-    load: diskLoadMeter(),
+    load() {
+      const [isDiskOverloaded, wasCrowded] = [diskLoad(), isCrowded()];
+      const isRecent = () => clock.monotonicMs() - startedMs < CROWDED_PATIENCE_MS;
+      return (ms) => isDiskOverloaded(ms) || ((wasCrowded || isCrowded()) && isRecent());
+    },
     run({ signal }) {
+      startedMs = clock.monotonicMs();
       evidence.doubt('disk');
       return startTestSandbox(ports, signal).catch((error: unknown) => {
         if (!TAKEN_BY_PODS.test(messageOf(error))) throw error;

@@ -5,8 +5,9 @@ import { isConflict, isForbidden, isNotFound } from '../../../../src/client/erro
 import { backoffMs } from '../../../../src/lib/backoff.ts';
 import { messageOf } from '../../../../src/lib/errors.ts';
 import { findCondition, isConditionTrue } from '../../../../src/resources/common/conditions.ts';
+import { isHostUp } from '../../../common/host-state.ts';
 import type { Pod, PodStatus, ResourceStatus } from '../../../common/kinds.ts';
-import { isOutOfService, isReadyButForItsNode } from '../../../common/node-health.ts';
+import { POD_ON_IMPAIRED_NODE, POD_ON_LOST_NODE } from '../../../common/node-health.ts';
 import { withTimeout } from '../common/deadlines.ts';
 import { isStatic } from '../common/static-pods.ts';
 import type { PodServices } from '../deps.ts';
@@ -179,13 +180,15 @@ export class StatusManager {
   }
 
   /**
-   * True while the leader keeps this pod not ready because this node is out of service. Restoring
-   * Ready meanwhile would only make the leader reset it again.
+   * True while the leader keeps this pod not ready because it takes this node for lost or out of
+   * service. Restoring Ready meanwhile would only make the leader reset it again.
    */
   #isHeldBack(): boolean {
-    if (!isReadyButForItsNode({ status: this.#current ?? {} })) return false;
+    const reason = findCondition({ status: this.#current }, 'Ready')?.reason;
+    if (reason !== POD_ON_IMPAIRED_NODE && reason !== POD_ON_LOST_NODE) return false;
     const { client, settings } = this.#services;
-    return isOutOfService(client.informer('Node').get({ name: settings.nodeName }));
+    const node = client.informer('Node').get({ name: settings.nodeName });
+    return node !== undefined && !isHostUp(node);
   }
 
   #patch(desired: PodStatus): object | undefined {

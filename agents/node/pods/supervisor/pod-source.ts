@@ -2,8 +2,9 @@
 
 import { isNotFound } from '../../../../src/client/errors.ts';
 import { findCondition } from '../../../../src/resources/common/conditions.ts';
+import { isHostUp } from '../../../common/host-state.ts';
 import type { Node, Pod } from '../../../common/kinds.ts';
-import { impairmentOf, isOutOfService } from '../../../common/node-health.ts';
+import { impairmentOf } from '../../../common/node-health.ts';
 import type { SavedPod } from '../checkpoints/checkpoints.ts';
 import type { ChangedObject, Objects } from '../checkpoints/object-source.ts';
 import { withTimeout } from '../common/deadlines.ts';
@@ -100,7 +101,7 @@ function followNodes(
       const turnsNotReady = readyOf(object) === 'False' && readyOf(previous) === 'True';
       if (turnsNotReady || (impairmentOf(object) && !impairmentOf(previous)))
         tell({ kind: 'node-failed' });
-      if (object.metadata.name === nodeName && isOutOfService(previous) && !isOutOfService(object))
+      if (object.metadata.name === nodeName && !isHostUp(previous) && isHostUp(object))
         tell({ kind: 'back-in-service' });
     },
     undefined,

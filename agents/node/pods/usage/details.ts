@@ -15,6 +15,7 @@ import type {
 } from '../../../../src/contracts/node-details.ts';
 import type { Clock } from '../../../../src/lib/clock.ts';
 import { upperDirOfRoot } from '../../../../src/lib/linux/mounts.ts';
+import { threadsOf } from '../../../../src/lib/linux/threads.ts';
 import { ifMissing } from '../../../../src/lib/missing-files.ts';
 import { FileSystemUsage } from '../../common/file-system-usage.ts';
 import { nodeFilter, type Owned, ownedBy } from '../common/labels.ts';
@@ -26,7 +27,6 @@ import {
   interfacesOf,
   kernelTextOrNone,
   machineMemory,
-  processCount,
   processOf,
   sharesNetwork,
 } from './machine.ts';
@@ -219,7 +219,7 @@ export class DetailsCollector {
       disk: await diskOf(this.#options.root),
       imageDisk: await diskOf(info.rootDir),
       imagesBytes: images.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0),
-      processes: processCount(proc('loadavg')),
+      processes: threadsOf(proc('loadavg'))?.all ?? 0,
       processesMax: Number(proc('sys/kernel/pid_max')),
       system,
     };

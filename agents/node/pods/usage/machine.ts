@@ -63,11 +63,6 @@ export function bootTimeMs(stat: string): number {
   return Number(/^btime (\d+)$/m.exec(stat)?.[1] ?? 0) * 1000;
 }
 
-/** How many processes and threads there are, from /proc/loadavg. */
-export function processCount(loadavg: string): number {
-  return Number(/^\S+ \S+ \S+ \d+\/(\d+) /.exec(loadavg)?.[1] ?? 0);
-}
-
 /**
  * Reads a file of /proc or /sys; throws if it does not exist. Synchronous: that takes about 20
  * microseconds, and ten times as long through the thread pool.

@@ -65,9 +65,12 @@ for (const [what, failure] of Object.entries(TAKEN_BY_PODS)) {
   });
 }
 
-t.test(
-  'pods: the node does not undo the mark of its pods while it is out of service',
-  async (t) => {
+const MARKS = [
+  { state: 'out of service', ready: 'False', impaired: 'True', reason: 'NodeImpaired' },
+  { state: 'taken for lost', ready: 'Unknown', impaired: 'False', reason: 'NodeNotReady' },
+];
+for (const { state, ready, impaired, reason } of MARKS) {
+  t.test(`pods: the node does not undo the mark of its pods while it is ${state}`, async (t) => {
     const { node } = await world(t);
     const patch = (conditions: object[]) => ({
       type: 'strategic' as const,
@@ -88,21 +91,21 @@ t.test(
     await node.run('web', { containers: [sleeper] });
     await node.podUntil('web', 'is ready', isReady);
     await until('the Node', 20_000, async () => (await node.client.list('Node')).items.length > 0);
-    await setNode('False', 'True');
+    await setNode(ready, impaired);
     // The node restores Initialized, which shows that it has compared the whole status.
     await node.client.patch(
       'Pod',
       { namespace: 'default', name: 'web' },
       patch([
-        { type: 'Ready', status: 'False', reason: 'NodeImpaired' },
+        { type: 'Ready', status: 'False', reason },
         { type: 'Initialized', status: 'False' },
       ]),
       { subresource: 'status' },
     );
     const isCompared = (pod: Pod | undefined) => conditionOf(pod, 'Initialized')?.status === 'True';
     const pod = await node.podUntil('web', 'has been compared', isCompared);
-    t.match(conditionOf(pod, 'Ready'), { status: 'False', reason: 'NodeImpaired' });
+    t.match(conditionOf(pod, 'Ready'), { status: 'False', reason });
     await setNode('True', 'False');
     await node.podUntil('web', 'is ready before the next relist', isReady, 10_000);
-  },
-);
+  });
+}

@@ -11,7 +11,6 @@ import {
   interfacesOf,
   kernelText,
   machineMemory,
-  processCount,
   processOf,
 } from '../../../../../agents/node/pods/usage/machine.ts';
 import { VirtualClock } from '../../../../support/virtual-clock.ts';
@@ -72,7 +71,6 @@ t.test('details: the machine’s own texts', async (t) => {
     availableBytes: 60 * 1024,
     pageFaults: 8,
   });
-  t.equal(processCount('0.1 0.2 0.3 2/345 999\n'), 345);
   const stat = `7 (a) b) S 1 ${'0 '.repeat(9)}50 25 0 0 20 0 1 0 300 999 10 0`;
   t.same(processOf(stat, 1000, 4096), {
     startedAtMs: 4000,
