@@ -44,6 +44,26 @@ t.test('run-tests: a test counts once, whatever it asserts', async (t) => {
   t.match(text, /ok +one\.test\.mjs \(1 passed/);
 });
 
+t.test('run-tests: no file runs beside one that must be alone', async (t) => {
+  const root = testdir(t);
+  const files = ['a.mjs', 'b.mjs', 'alone.mjs', 'c.mjs'];
+  for (const file of files) await writeFile(`${root}/${file}`, tap('ok 1 - fine', '1..1'));
+  const running = new Set<string>();
+  const starts: string[][] = [];
+  await runTests(files, {
+    root,
+    jobs: 2,
+    isAlone: (file) => file === 'alone.mjs',
+    modeOf(file) {
+      starts.push([...running.add(file)].sort());
+      return { warm: false, deadlineMs: 120_000 };
+    },
+    onResult: (file) => running.delete(file),
+    print() {},
+  });
+  t.strictSame(starts.slice(1), [['a.mjs', 'b.mjs'], ['alone.mjs'], ['c.mjs']]);
+});
+
 t.test('run-tests: a failure is shown with its diagnostics; what passed is not', async (t) => {
   const { tally, text } = await run(
     t,

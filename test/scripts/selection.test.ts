@@ -2,7 +2,7 @@ import { join } from 'node:path';
 import t from 'tap';
 import { findTests } from '../../scripts/lib/test-runner/run-tests.ts';
 import { describeNotRun, plainFiles, shardFiles } from '../../scripts/lib/test-runner/selection.ts';
-import { MAIN_JOB, TIERS, tierOf } from '../../scripts/lib/test-runner/tiers.ts';
+import { MAIN_JOB, runsAlone, TIERS, tierOf } from '../../scripts/lib/test-runner/tiers.ts';
 import { Times } from '../../scripts/lib/test-runner/times.ts';
 
 const ROOT = join(import.meta.dirname, '../..');
@@ -39,7 +39,10 @@ t.test('shards: each file is in exactly one, in whatever order the files are fou
 
 t.test('shards: their expected times differ by less than a twentieth', async (t) => {
   const seconds = shardsOf(files, 4).map((shard) =>
-    shard.reduce((sum, file) => sum + times.of(file) / TIERS[tierOf(file)].jobs, 0),
+    shard.reduce(
+      (sum, file) => sum + times.of(file) / (runsAlone(file) ? 1 : TIERS[tierOf(file)].jobs),
+      0,
+    ),
   );
   t.ok(Math.max(...seconds) < 1.05 * Math.min(...seconds), `${seconds}`);
 });

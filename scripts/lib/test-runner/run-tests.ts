@@ -13,6 +13,8 @@ export type TestRunOptions = {
   readonly root: string;
   /** How many files run at once. */
   readonly jobs: number;
+  /** True for a file beside which no other may run. Default: false. */
+  readonly isAlone?: (file: string) => boolean;
   /** How a file is run. Warm files share a process, so they must have the same mode. */
   readonly modeOf: (file: string) => ProcessMode;
   /** Asked when it is a file's turn; if false, the file is left out. Default: true. */
@@ -52,12 +54,24 @@ export async function runTests(
   files: readonly string[],
   options: TestRunOptions,
 ): Promise<TestTally> {
-  const { root, jobs, modeOf, mayStart, onResult, print } = options;
+  const { root, jobs, modeOf, mayStart, onResult, print, isAlone = () => false } = options;
   const tally: TestTally = { passed: 0, failed: 0, skipped: 0 };
   const waiting = [...files];
+  /** The files that run or wait for others to end, each with its own end. */
+  const ends = new Map<string, Promise<void>>();
+  const takeTurn = async (file: string): Promise<Disposable> => {
+    const rivals = [...ends].filter(([other]) => isAlone(file) || isAlone(other));
+    const { promise, resolve } = Promise.withResolvers<void>();
+    ends.set(file, promise);
+    await Promise.all(rivals.map(([, end]) => end));
+    return { [Symbol.dispose]: () => void (ends.delete(file) && resolve()) };
+  };
   const job = async (): Promise<void> => {
     let common: TestProcess | undefined;
     for (let file = waiting.shift(); file !== undefined; file = waiting.shift()) {
+      if (mayStart?.(file) === false) continue;
+      using _turn = await takeTurn(file);
+      // The wait may have used up the time.
       if (mayStart?.(file) === false) continue;
       const path = join(root, file);
       // A file that cannot be read fails in its process, which says why.

@@ -3,7 +3,7 @@
  * were not run. Pure.
  */
 
-import { MAIN_JOB, TIERS, tierOf } from './tiers.ts';
+import { MAIN_JOB, runsAlone, TIERS, tierOf } from './tiers.ts';
 import type { Times } from './times.ts';
 
 /** The part `index` of `count` parts. The first part has the index 1. */
@@ -20,7 +20,8 @@ export function plainFiles(files: readonly string[], place: keyof typeof MAIN_JO
  */
 export function shardFiles(files: readonly string[], times: Times, shard: Shard): string[] {
   // A file that runs beside others occupies only its share of the machine.
-  const workOf = (file: string): number => times.of(file) / TIERS[tierOf(file)].jobs;
+  const workOf = (file: string): number =>
+    times.of(file) / (runsAlone(file) ? 1 : TIERS[tierOf(file)].jobs);
   const shards = Array.from({ length: shard.count }, () => ({ work: 0, files: [] as string[] }));
   for (const file of files.toSorted().sort((a, b) => workOf(b) - workOf(a))) {
     const lightest = shards.reduce((best, other) => (other.work < best.work ? other : best));

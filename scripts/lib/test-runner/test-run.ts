@@ -5,7 +5,7 @@ import { hideProxies } from '../download-proxies.ts';
 import { linkBasePrograms, withoutCapabilities } from './base-system.ts';
 import { type FileResult, runTests, type TestRunOptions, type TestTally } from './run-tests.ts';
 import { withScratch } from './scratch.ts';
-import { TIERS, tierOf } from './tiers.ts';
+import { runsAlone, TIERS, tierOf } from './tiers.ts';
 
 export type TestRunHooks = {
   /** Returns an earlier result to use instead of running the file. Default: none. */
@@ -73,6 +73,7 @@ export class TestRun {
           ...options,
           root: this.#root,
           print: this.#print,
+          isAlone: runsAlone,
           modeOf: this.#prepareModes(scratch),
           onResult: (file, result) => {
             this.#tallies.set(file, result);

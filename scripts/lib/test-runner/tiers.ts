@@ -66,6 +66,14 @@ export function needsStockPrograms(file: string): boolean {
   return file.includes('.stock.');
 }
 
+/**
+ * True if no other file may run beside this one. The reference site has five machines and fifty
+ * pods, which fill two cores. A second lab would starve both, and their nodes would count as broken.
+ */
+export function runsAlone(file: string): boolean {
+  return file.startsWith('test/e2e/reference-site');
+}
+
 /** True if an ordinary user can run the file on a machine that has only Node.js and npm. */
 export function runsAnywhere(file: string): boolean {
   return tierOf(file) === 'unit' || file === MAIN_JOB.sandbox;
