@@ -12,7 +12,7 @@ import { Slots } from '../../../../src/lib/slots.ts';
 import { canonicalName } from '../../../../src/resources/core/pod/image-name.ts';
 import type { DiskUse } from './gc-policy.ts';
 import type { Images } from './images.ts';
-import { digestOfTag, isNamed, platformTag, taggedName, withDigest } from './names.ts';
+import { digestOfTag, platformTag, taggedName, withDigest } from './names.ts';
 import { type Choice, type Offer, type PeerImages, TRANSFER_COPIES } from './peer-images.ts';
 import { canRun } from './platforms.ts';
 import { type ImageUser, isCopyOf, mayUse, type SpareCopy } from './spare-records.ts';
@@ -37,10 +37,8 @@ export type SpareKeeperDeps = {
 type Job = { image: SpareImage; state: SpareState; readonly dropped: AbortController };
 type Local = Omit<Offer, 'node'>;
 /** A copy on its way, and the space that it will take. */
-type Arrival = { readonly name: string; readonly copy: SpareCopy; readonly sizeBytes: number };
+type Arrival = { readonly copy: SpareCopy; readonly sizeBytes: number };
 
-/** Spare copies take at most this share of the disk, so that volumes still find room. */
-const DISK_SHARE_MAX = 0.1;
 /** Fetches run one at a time, but one that takes longer than this lets the next begin. */
 const TURN_MS = 60_000;
 
@@ -134,7 +132,7 @@ export class SpareKeeper {
       accepts: (offer: Offer) => isTheirs(offer) && senders.includes(offer.node),
       prepare: async ({ id, isHandmade, isPinned: inheritsPin, sizeBytes }: Choice) => {
         const copy: SpareCopy = { name, id, inheritsPin, ...(!isHandmade && { users: [] }) };
-        const arrival = { name, copy, sizeBytes };
+        const arrival = { copy, sizeBytes };
         arrivals.push(arrival);
         // The copy is recorded before it arrives, so that no pod finds it unguarded.
         if (!(await this.#admit(arrival)).has(id))
@@ -171,7 +169,7 @@ export class SpareKeeper {
     const { peers, images, store } = this.#deps;
     const { name, sizeBytes } = image;
     const pending: SpareCopy = { name: withDigest(name, digest), users: [] };
-    const arrival = { name, copy: pending, sizeBytes };
+    const arrival = { copy: pending, sizeBytes };
     try {
       const ownIds = await this.#admit(arrival);
       await peers.spares.edit((copies) => [...copies, pending]);
@@ -226,19 +224,9 @@ export class SpareKeeper {
     await peers.spares.edit((all) =>
       all.filter((copy) => !gone.includes(copy) || isArriving(copy)),
     );
-    const { copies, wanted } = await peers.spares.read();
-    const own = new Set(stored.filter((image) => !copies.some((copy) => isCopyOf(copy, image))));
-    // A copy that is released, or that this one replaces, is an unused image like any other.
-    const names = new Set(wanted.map(canonicalName));
-    names.delete(canonicalName(arrival.name));
-    const spares = stored.filter((image) => !own.has(image) && isNamed(image, names));
-    const spareBytes = bytesOf([...spares, ...arriving]);
-    const bytesMax = Math.floor(DISK_SHARE_MAX * capacityBytes);
-    if (spareBytes > bytesMax) {
-      const text = `spare copies would take ${spareBytes} bytes of disk, and may take ${bytesMax}`;
-      throw new SkeinError('store-full', text);
-    }
-    return new Set([...own].map(({ configId }) => configId));
+    const { copies } = await peers.spares.read();
+    const own = stored.filter((image) => !copies.some((copy) => isCopyOf(copy, image)));
+    return new Set(own.map(({ configId }) => configId));
   }
 
   /** The image that a pod would use here. */

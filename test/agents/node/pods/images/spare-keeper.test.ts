@@ -260,12 +260,11 @@ t.test('spare images: a slow pull holds up no other, and ends when it is dropped
   t.strictSame(aborted(), [true]);
 });
 
-t.test('spare images: the copies take at most a tenth of the disk', async (t) => {
+t.test('spare images: a copy may take any share of a disk that has room', async (t) => {
   const { a, agent } = start(t);
-  for (const name of ['x', 'y']) a.store.add(`${name}:1`, { contents: [name.repeat(100)] });
-  agent.world.capacityBytes = 1_999;
-  t.equal(await agent.keep(order('x:1'), order('y:1')), 'refused');
-  t.equal(await agent.keep(order('y:1')), 'kept', 'a released copy does not count');
+  a.store.add('large:1', { contents: ['x'.repeat(2_000)] });
+  Object.assign(agent.world, { capacityBytes: 10_000, availableBytes: 8_000 });
+  t.equal(await agent.keep(order('large:1')), 'kept');
 });
 
 t.test("spare images: an image that is named by its configuration's id stays kept", async (t) => {
