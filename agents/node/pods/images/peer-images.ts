@@ -92,11 +92,13 @@ export type FetchOptions = {
   readonly onProgress?: (progress: PullProgress) => void;
   /**
    * Set for a spare copy, which is not pinned, and whose transfer ends with the caller's signal.
-   * `prepare` runs before the transfer, and may reject.
+   * `prepare` runs before the transfer, and may reject. Unless `mayLoad` resolves with true after
+   * the transfer, the fetch ends as `none`.
    */
   readonly spare?: {
     readonly accepts: (offer: Offer) => boolean;
     readonly prepare: (choice: Choice) => Promise<void>;
+    readonly mayLoad: () => Promise<boolean>;
   };
 };
 
@@ -346,6 +348,7 @@ export class PeerImages {
     const { tag: name } = options;
     try {
       const from = await this.#transfer(choice, options, signal);
+      if (from === undefined) return { kind: 'none' };
       return { kind: 'fetched', id: choice.id, from: from.join(', ') };
     } catch (error) {
       log.warn({ image: name, error: messageOf(error) }, 'fetching an image from peers failed');
@@ -353,11 +356,12 @@ export class PeerImages {
     }
   }
 
+  /** Resolves with the nodes that have sent the image, or with undefined if it was not loaded. */
   async #transfer(
     choice: Choice,
     options: TransferOptions,
     until: AbortSignal,
-  ): Promise<readonly string[]> {
+  ): Promise<readonly string[] | undefined> {
     const { tag: name, onProgress = () => {}, anyArchitecture, spare } = options;
     const { store, nodes, clock, log, stopping } = this.#deps;
     const { id, sizeBytes } = choice;
@@ -386,6 +390,7 @@ export class PeerImages {
     );
     const startedMs = clock.monotonicMs();
     const { layers, from } = await transfer.run();
+    if (spare !== undefined && !(await spare.mayLoad())) return undefined;
     const arrivedMs = clock.monotonicMs();
     const names = namesFor(name, choice.names);
     const archive = packArchive({ id, names, layers }, this.#blobs);

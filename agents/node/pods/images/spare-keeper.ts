@@ -128,6 +128,7 @@ export class SpareKeeper {
         ? digest === undefined || offer.node === usedOn
         : offer.node === usedOn && !offer.isSpare && hasDigest(offer);
     const arrivals: Arrival[] = [];
+    let isHeld = false;
     const spare = {
       accepts: (offer: Offer) => isTheirs(offer) && senders.includes(offer.node),
       prepare: async ({ id, isHandmade, isPinned: inheritsPin, sizeBytes }: Choice) => {
@@ -138,13 +139,18 @@ export class SpareKeeper {
         if (!(await this.#admit(arrival)).has(id))
           await peers.spares.edit((copies) => withCopy(copies, copy, image));
       },
+      // Another image may have got the name during the transfer.
+      mayLoad: async () => {
+        isHeld = this.#holdsName(name, await this.#find(image));
+        return !isHeld;
+      },
     };
     const platforms = { anyArchitecture: isOnlyMounted, prefersNative: true };
     const options = { which: 'any', localId: local?.id, ...platforms, spare } as const;
     const outcome = await peers.fetch(name, options, signal).finally(() => {
       for (const arrival of arrivals) this.#arrivals.delete(arrival);
     });
-    if (outcome.kind === 'fetched') return undefined;
+    if (outcome.kind === 'fetched' || isHeld) return undefined;
     if (outcome.kind === 'failed') throw new SkeinError('runtime-failed', outcome.message);
     if (local && !local.isSpare && (local.isHandmade || hasDigest(local))) return undefined;
     if (local?.isHandmade && digest === undefined) return undefined;

@@ -275,3 +275,16 @@ t.test("spare images: an image that is named by its configuration's id stays kep
   t.equal(await agent.keep(order(configId)), 'kept');
   t.equal(await agent.keep(order(configId)), 'kept');
 });
+
+t.test('spare images: an image that is loaded here during the copy keeps its name', async (t) => {
+  const { a, b, agent } = start(t);
+  await load(a, 'old');
+  const save = a.store.save.bind(a.store);
+  let loaded: string | undefined;
+  a.store.save = async (id, signal) => {
+    loaded = await load(b, 'new');
+    return save(id, signal);
+  };
+  t.equal(await agent.keep(order('app:1')), 'kept');
+  t.strictSame([await idOn(b, 'app:1'), await hasPin(b)], [loaded, true]);
+});
