@@ -159,7 +159,8 @@ export class Images {
     how: EnsureOptions,
   ): Promise<ImageOutcome> {
     const outcome = await this.#provide(pod, wanted, how);
-    if ('image' in outcome) await this.#deps.nodes?.markUsed(outcome.image.id, how.signal);
+    if ('image' in outcome)
+      await this.#deps.nodes?.markUsed(outcome.image.id, outcome.image.reference, how.signal);
     return outcome;
   }
 

@@ -262,13 +262,13 @@ export class PeerImages {
     return copies.some((copy) => mayUse(copy, user)) ? 'usable' : 'withheld';
   }
 
-  /** Call this when a pod uses the image. A spare copy becomes a copy like any other. */
-  async markUsed(id: string, signal: AbortSignal): Promise<void> {
+  /** Call this when a pod uses the image under `name`. A spare copy becomes a copy like any other. */
+  async markUsed(id: string, name: string, signal: AbortSignal): Promise<void> {
     const { image, copies } = await this.#spareCopies(id, signal);
     if (image === undefined || copies.length === 0) return;
     try {
-      for (const { name, inheritsPin } of copies)
-        if (inheritsPin) await this.pins.add(name, image.configId);
+      // The name in the record may belong to another image by now.
+      if (copies.some(({ inheritsPin }) => inheritsPin)) await this.pins.add(name, image.configId);
       await this.spares.edit((all) => all.filter((copy) => !isCopyOf(copy, image)));
     } catch (error) {
       // A full disk must not keep the pod from starting. The next container tries again.

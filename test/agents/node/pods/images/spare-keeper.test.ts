@@ -288,3 +288,13 @@ t.test('spare images: an image that is loaded here during the copy keeps its nam
   t.equal(await agent.keep(order('app:1')), 'kept');
   t.strictSame([await idOn(b, 'app:1'), await hasPin(b)], [loaded, true]);
 });
+
+t.test('spare images: the first use pins the name that the pod has', async (t) => {
+  const { a, b, agent } = start(t);
+  const old = await load(a, 'old');
+  await a.store.rename(old, ['app:old'], never);
+  await agent.keep(order('app:1'), order('app:old'));
+  await load(b, 'new');
+  t.equal(await agent.start('app:old', OWNER), 'present');
+  t.strictSame((await b.store.list(never)).map(await b.images.pins.read()), [true, true]);
+});
