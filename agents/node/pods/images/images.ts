@@ -109,6 +109,7 @@ type FetchOutcome =
 
 /** A pull shared by all pods with the same image, policy and credentials. */
 type SharedPull = {
+  readonly name: string;
   readonly outcome: Promise<FetchOutcome>;
   readonly watchers: Set<(progress: PullProgress) => void>;
 };
@@ -177,6 +178,13 @@ export class Images {
         return { kind: 'refused', message: withoutSecrets(messageOf(error), auths) };
       })
     );
+  }
+
+  /** Resolves when the pulls of this image that pods have begun so far have ended, in any way. */
+  async whenPullsEnd(name: string, signal: AbortSignal): Promise<void> {
+    for (const pull of [...this.#pulls.values()])
+      if (canonicalName(pull.name) === canonicalName(name))
+        await untilAborted(pull.outcome, signal);
   }
 
   async #provide(
@@ -253,7 +261,7 @@ export class Images {
         for (const watch of watchers) watch(progress);
       };
       const outcome = this.#begin(request, onProgress).finally(() => this.#pulls.delete(key));
-      shared = { outcome, watchers };
+      shared = { name: request.name, outcome, watchers };
       this.#pulls.set(key, shared);
     }
     if (unreachable === undefined || request.local === undefined) how.onPull();

@@ -21,7 +21,7 @@ import type { ImageStore } from './store.ts';
 export type SpareKeeperDeps = {
   readonly peers: PeerImages;
   readonly store: ImageStore;
-  readonly images: Pick<Images, 'pullFor'>;
+  readonly images: Pick<Images, 'pullFor' | 'whenPullsEnd'>;
   readonly disk: (signal: AbortSignal) => Promise<DiskUse>;
   /** The free space below which the collector or the eviction manager would act. */
   readonly reservedBytes: (capacityBytes: number) => number;
@@ -116,8 +116,10 @@ export class SpareKeeper {
    * pull if no sender has it.
    */
   async #copy(image: SpareImage, signal: AbortSignal): Promise<string | undefined> {
-    const { peers } = this.#deps;
+    const { peers, images } = this.#deps;
     const { name, senders, usedOn, isOnlyMounted, digest } = image;
+    // The leader does not count a pod that still waits for its image, and that pod may be here.
+    await images.whenPullsEnd(name, signal);
     const local = await this.#find(image);
     if (this.#holdsName(name, local)) return undefined;
     const hasDigest = ({ names }: Local) =>

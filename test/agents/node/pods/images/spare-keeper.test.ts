@@ -1,6 +1,7 @@
 /** A node keeps images for the pods of another node. */
 
 import { once } from 'node:events';
+import { setTimeout as sleep } from 'node:timers/promises';
 import t, { type Test } from 'tap';
 import { Images } from '../../../../../agents/node/pods/images/images.ts';
 import type { Keyring } from '../../../../../agents/node/pods/images/keyring.ts';
@@ -42,6 +43,8 @@ function agentOn({ store, images: peers }: Node) {
     capacityBytes: 1e9,
     ofPods: [] as string[],
     hanging: [] as AbortSignal[],
+    /** Pulls end only after this. */
+    downloaded: Promise.resolve(),
   };
   const runtime = {
     name: 'docker' as const,
@@ -60,6 +63,7 @@ function agentOn({ store, images: peers }: Node) {
         await once(signal, 'abort');
         signal.throwIfAborted();
       }
+      await world.downloaded;
       if (world.isOffline) return { kind: 'unreachable', message: 'no route' };
       if (auth?.username !== 'shop/pull') return { kind: 'refused', message: 'unauthorized' };
       const contents = [name.includes('@') ? 'of the digest' : 'of the tag'];
@@ -297,4 +301,17 @@ t.test('spare images: the first use pins the name that the pod has', async (t) =
   await load(b, 'new');
   t.equal(await agent.start('app:old', OWNER), 'present');
   t.strictSame((await b.store.list(never)).map(await b.images.pins.read()), [true, true]);
+});
+
+t.test('spare images: an image that a pod of this node is pulling is not copied too', async (t) => {
+  const { a, agent } = start(t);
+  a.store.add(PRIVATE, { ...PULLED, contents: ['of the tag'] });
+  const download = Promise.withResolvers<void>();
+  Object.assign(agent.world, { downloaded: download.promise, ofPods: [PRIVATE] });
+  const started = agent.start(PRIVATE, OWNER);
+  await until('the pull', 10_000, async () => agent.world.pulls > 0);
+  const kept = agent.keep(order(PRIVATE));
+  await sleep(500);
+  download.resolve();
+  t.strictSame([await started, await kept, a.served], ['pulled', 'kept', []]);
 });
