@@ -59,8 +59,10 @@ type Plan = {
   volumes: readonly BoundVolume[];
   keeper?: string | undefined;
   isKept: boolean;
-  /** The nodes that have refused in this round. The next round begins at `retryAtMs`. */
+  /** The nodes that have refused. They are asked again in a round that finds no other. */
   readonly refusedBy: Set<string>;
+  /** The number of refusals in this round. The next round begins at `retryAtMs`. */
+  refusals: number;
   /** True if a node has lost its copy in this round, which then does not end early. */
   hasLost?: boolean;
   rounds: number;
@@ -198,14 +200,15 @@ class SpareImages {
     const nodes = client.informer('Node');
     let keeper = plan.keeper === undefined ? undefined : nodes.get({ name: plan.keeper });
     if (!mayKeep(keeper)) {
-      const candidates = refusedBy.size < REFUSALS_MAX ? nodes.list().filter(mayKeep) : [];
-      const unasked = candidates.filter(({ metadata }) => !refusedBy.has(metadata.name));
-      const free = unasked.filter(({ metadata }) => this.#hasEntriesFor(need, metadata.name));
-      keeper = decideKeeper(need, usedOn, free);
-      if (keeper === undefined && unasked.length > 0) this.#crowded.add(key);
+      const candidates = plan.refusals < REFUSALS_MAX ? nodes.list().filter(mayKeep) : [];
+      const isUnasked = ({ metadata }: Node) => !refusedBy.has(metadata.name);
+      const free = candidates.filter(({ metadata }) => this.#hasEntriesFor(need, metadata.name));
+      if (plan.refusals === 0 && !free.some(isUnasked)) refusedBy.clear();
+      keeper = decideKeeper(need, usedOn, free.filter(isUnasked));
+      if (keeper === undefined && candidates.some(isUnasked)) this.#crowded.add(key);
     }
     this.#assign(plan, keeper?.metadata.name);
-    if (keeper !== undefined || refusedBy.size === 0) return DONE;
+    if (keeper !== undefined || plan.refusals === 0) return DONE;
     plan.retryAtMs ??= nowMs + backoffMs(plan.rounds++, ROUND_BACKOFF, random);
     return { kind: 'again', afterMs: plan.retryAtMs - nowMs };
   }
@@ -229,7 +232,15 @@ class SpareImages {
     if (!isNeeded) return undefined;
     const facts = { usedOn, volumes: this.#volumesOf(group.need) };
     const sinceMs = clock.monotonicMs();
-    plan ??= { group, sinceMs, ...facts, isKept: false, refusedBy: new Set(), rounds: 0 };
+    plan ??= {
+      group,
+      sinceMs,
+      ...facts,
+      isKept: false,
+      refusedBy: new Set(),
+      refusals: 0,
+      rounds: 0,
+    };
     this.#plans.set(key, Object.assign(plan, facts));
     for (const name of replicatedNames(plan.volumes)) join(this.#byVolume, name, plan);
     return plan;
@@ -274,6 +285,7 @@ class SpareImages {
       if (own?.includes('lost')) plan.hasLost = true;
       else if (own !== undefined && !own.includes('refused')) continue;
       plan.refusedBy.add(name);
+      plan.refusals++;
       this.#assign(plan, undefined);
       this.#queue.add(plan.group.key);
     }
@@ -337,7 +349,7 @@ function entriesOf({ group, usedOn, volumes }: Plan, replicas: readonly Node[]):
 }
 
 function beginRound(plan: Plan): void {
-  plan.refusedBy.clear();
+  plan.refusals = 0;
   plan.hasLost = false;
   plan.retryAtMs = undefined;
 }

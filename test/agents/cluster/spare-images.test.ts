@@ -264,3 +264,18 @@ t.test('spare images: a namespace gets a part of a list, and waits for a free en
   await c.pass(10);
   t.strictSame(kept(), ['shop', 'default']);
 });
+
+t.test('spare images: a round begins with the nodes that the last one did not ask', async (t) => {
+  const full = ['b', 'c', 'd'];
+  const c = await start(
+    t,
+    ['a', ...full, 'e'].map((name) => node(name)),
+  );
+  for (const name of full) {
+    await c.list(name, 'test:latest');
+    c.answers[name] = 'refused';
+  }
+  await c.run('web');
+  await c.pass(60);
+  t.strictSame(c.keepers(), ['e']);
+});
