@@ -224,7 +224,9 @@ class SpareImages {
     let plan = this.#plans.get(key);
     for (const name of replicatedNames(plan?.volumes ?? [])) leave(this.#byVolume, name, plan);
     const isNeeded = group !== undefined && usedOn !== undefined && ready.length < 2;
-    if (plan !== undefined && (!isNeeded || plan.group !== group)) {
+    // Pods that have moved settle anew, since others of a lost node may still be starting.
+    const isSame = plan?.group === group && plan?.usedOn.metadata.name === usedOn?.metadata.name;
+    if (plan !== undefined && !(isNeeded && isSame)) {
       this.#assign(plan, undefined);
       this.#plans.delete(key);
       plan = undefined;

@@ -279,3 +279,16 @@ t.test('spare images: a round begins with the nodes that the last one did not as
   await c.pass(60);
   t.strictSame(c.keepers(), ['e']);
 });
+
+t.test('spare images: no copy competes with the replacements of a lost node', async (t) => {
+  const c = await start(t, [node('a'), node('b'), node('c')]);
+  await c.list('b', 'test:latest');
+  await c.run('web');
+  await c.pass(10);
+  await c.setStatus('a', { conditions: [{ type: 'Ready', status: 'Unknown' }] });
+  await c.run('replacement', { nodeName: 'b' });
+  await c.pass(4);
+  t.notOk(c.keepers().includes('c'));
+  await c.pass(5);
+  t.strictSame(c.keepers(), ['c']);
+});
