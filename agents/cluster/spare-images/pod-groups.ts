@@ -34,8 +34,9 @@ export class PodGroups {
     return this.#groups.get(key);
   }
 
-  keys(): Iterable<string> {
-    return this.#groups.keys();
+  /** The keys of the groups that have a pod on the node. */
+  *keysOn(node: string): Iterable<string> {
+    for (const { key, nodes } of this.#groups.values()) if (nodes.has(node)) yield key;
   }
 
   /** Returns the keys of the groups whose nodes or versions have changed. */

@@ -86,7 +86,7 @@ const NAMESPACE_ENTRIES_MAX = SPARE_IMAGES_MAX / 4;
 const SEND_FAILURES_MAX = 3;
 const ROUND_BACKOFF = { initialMs: 30_000, maxMs: 3_600_000 };
 /** Queue keys, besides those of groups. */
-const [ALL, UNKEPT, CROWDED, LIST_OF] = ['all', 'unkept', 'crowded', 'list of '];
+const [UNKEPT, CROWDED, LIST_OF, GROUPS_OF] = ['unkept', 'crowded', 'list of ', 'groups of '];
 const DONE: ReconcileResult = { kind: 'done' };
 
 /** Creates the controller. */
@@ -156,7 +156,7 @@ class SpareImages {
     if (hasLost || isBack) this.#queue.addAfter(LIST_OF + key.name, SEND_MS);
     if (before !== undefined && factsOf(before) === factsOf(node)) return;
     this.#queue.addAfter(UNKEPT, SETTLE_MS);
-    this.#queue.addAfter(ALL, NODE_SETTLE_MS);
+    this.#queue.addAfter(GROUPS_OF + key.name, NODE_SETTLE_MS);
   }
 
   #onVolume(event: InformerEvent<ReplicatedVolume>): void {
@@ -167,8 +167,11 @@ class SpareImages {
 
   async #reconcile(key: string, signal: AbortSignal): Promise<ReconcileResult> {
     if (key.startsWith(LIST_OF)) return this.#send(key.slice(LIST_OF.length), signal);
-    if (key === ALL) for (const one of this.#groups.keys()) this.#queue.queue.addLater(one);
-    else if (key === CROWDED) for (const one of this.#crowded) this.#queue.queue.addLater(one);
+    if (key.startsWith(GROUPS_OF)) {
+      const name = key.slice(GROUPS_OF.length);
+      for (const one of this.#groups.keysOn(name)) this.#queue.queue.addLater(one);
+      for (const { group } of this.#byKeeper.get(name) ?? []) this.#queue.queue.addLater(group.key);
+    } else if (key === CROWDED) for (const one of this.#crowded) this.#queue.queue.addLater(one);
     else if (key === UNKEPT) {
       for (const plan of this.#plans.values().filter(({ keeper }) => keeper === undefined)) {
         // A disk that fills up changes its Node's taints, which must not cut the backoff short.

@@ -292,3 +292,18 @@ t.test('spare images: no copy competes with the replacements of a lost node', as
   await c.pass(5);
   t.strictSame(c.keepers(), ['c']);
 });
+
+t.test('spare images: nodes that restart one after another cause no copy', async (t) => {
+  const c = await start(t, [node('a'), node('b'), node('c')]);
+  await c.list('b', 'test:latest');
+  await c.run('web');
+  await c.pass(180);
+  for (const name of ['c', 'b']) {
+    await c.setStatus(name, { conditions: [{ type: 'Ready', status: 'Unknown' }] });
+    await c.pass(20);
+    await c.setStatus(name, { conditions: [{ type: 'Ready', status: 'True' }] });
+    await c.pass(90);
+  }
+  await c.pass(120);
+  t.strictSame(c.keepers(), ['b']);
+});
