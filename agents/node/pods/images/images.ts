@@ -200,7 +200,7 @@ export class Images {
     const anyArchitecture = isOnlyMounted(pod, name);
     const look = () => this.#look(name, anyArchitecture, how.signal);
     const user = userOf(pod);
-    const lookForPod = () => this.#lookFor(user, { name, anyArchitecture }, how.signal);
+    const lookForPod = () => this.#lookFor(user, { name, anyArchitecture, policy }, how.signal);
     const { image: local, foreign, withheld } = await lookForPod();
     if (local && policy !== 'Always') return { kind: 'present', image: local };
     if (policy === 'Never') return foreign ?? { kind: 'never' };
@@ -389,7 +389,7 @@ export class Images {
   /** As `#look`, with the rules for a spare copy that no pod has used yet. */
   async #lookFor(
     user: ImageUser,
-    { name, anyArchitecture }: Pick<PullRequest, 'name' | 'anyArchitecture'>,
+    { name, anyArchitecture, policy }: { name: string; anyArchitecture: boolean; policy: string },
     signal: AbortSignal,
   ): Promise<Local> {
     const { nodes } = this.#deps;
@@ -398,7 +398,7 @@ export class Images {
     if (nodes === undefined || localId === undefined) return local;
     const standing = await nodes.standingOf(localId, user, signal);
     if (standing === 'withheld') return { withheld: local.image };
-    if (standing === 'usable') return local;
+    if (standing === 'usable' || policy === 'Never') return local;
     // Without the spare copy the pod would get the newest image of the name, so it still does.
     const options = { which: 'sideloaded', localId, anyArchitecture, prefersNative: true } as const;
     const newer = await nodes.fetch(name, options, signal);

@@ -315,3 +315,12 @@ t.test('spare images: an image that a pod of this node is pulling is not copied 
   download.resolve();
   t.strictSame([await started, await kept, a.served], ['pulled', 'kept', []]);
 });
+
+t.test('spare images: with Never, a pod starts from the copy and fetches no other', async (t) => {
+  const { a, b, agent } = start(t);
+  const one = await load(a, 'one');
+  await agent.keep(order('app:1'));
+  await load(a, 'two');
+  t.equal(await agent.start('app:1', OWNER, 'Never'), 'present');
+  t.equal(await idOn(b, 'app:1'), one);
+});
