@@ -20,7 +20,8 @@ const ACCEPTS_ANY_DOCKER = '1.14.3';
 
 /** Undefined unless the program, a name or a path, runs and is crun. */
 export async function versionOfCrun(path: string): Promise<Crun | undefined> {
-  const trial = await tryProgram(path, ['--version']);
+  // crun creates its state directory even for this question, unless it is given one that exists.
+  const trial = await tryProgram(path, ['--root=/proc', '--version']);
   const version = trial.kind === 'ran' && /^crun version (\d+(?:\.\d+)*)/.exec(trial.said)?.[1];
   return version ? { path, version } : undefined;
 }
