@@ -1,6 +1,8 @@
 /** Whom an experiment hits: selectors, modes and seeds. */
 
 import t from 'tap';
+import type { Pod } from '../../../../agents/common/kinds.ts';
+import { STANDS_IN_FOR } from '../../../../agents/common/stand-ins.ts';
 import {
   type Candidate,
   countWanted,
@@ -138,6 +140,41 @@ t.test('choice: a pod that runs comes before those that do not', async (t) => {
   await chaos.create('PodChaos', 'x', { ...FAILURE, mode: 'one' });
   await chaos.reach('PodChaos', 'x', 'Injected');
   t.same(chaos.hit(), ['default/running']);
+});
+
+t.test('choice: a stand-in is chosen in place of an original that does not serve', async (t) => {
+  const chaos = await ChaosCluster.start(t);
+  const { client } = chaos.cluster;
+  await chaos.addPods('web', ['original'], { nodeName: 'n2' });
+  chaos.nodes.kill('n2');
+  const body = { status: { conditions: [{ type: 'Ready', status: 'Unknown' }] } };
+  await client.patch('Node', { name: 'n2' }, { type: 'merge', body }, { subresource: 'status' });
+  await chaos.nodes.setReady(chaos.cluster.list('Pod')[0] as Pod, false);
+  const standIn = pod('stand-in', { nodeName: 'n1' }, { app: 'web' });
+  const metadata = { ...standIn.metadata, annotations: { [STANDS_IN_FOR]: 'original' } };
+  await client.create('Pod', { ...standIn, metadata });
+  await chaos.cluster.lead('disruption', 'chaos');
+  await chaos.cluster.pass(30);
+  for (const [kind, spec] of [
+    ['PodChaos', FAILURE],
+    ['NetworkChaos', { action: 'partition', mode: 'fixed', value: '2', selector: WEB }],
+  ] as const) {
+    await chaos.create(kind, 'x', spec);
+    await chaos.reach(kind, 'x', 'Injected');
+    t.same(chaos.hit(), ['default/stand-in'], kind);
+    await chaos.delete(kind, 'x');
+    await chaos.cluster.pass(2000);
+  }
+
+  await client.create('PodDisruptionBudget', {
+    metadata: { namespace: 'default', name: 'web' },
+    spec: { minAvailable: 1, selector: { matchLabels: { app: 'web' } } },
+  });
+  await chaos.cluster.pass(30);
+  await chaos.create('PodChaos', 'x', { ...FAILURE, mode: 'one' });
+  await chaos.cluster.pass(100);
+  t.same(chaos.hit(), [], 'nor is the original chosen when a budget spares the stand-in');
+  t.match(chaos.status('PodChaos', 'x')?.message, /PodDisruptionBudget default\/web needs 1/);
 });
 
 t.test('choice: containers are the named ones, or else the first', async (t) => {

@@ -1,11 +1,12 @@
 /** Chooses the pods of one selector, and says why there are fewer than it asks for. Pure. */
 
 import { candidatePods } from '../../../../../agents/cluster/common/pod-index.ts';
-import { isPodActive } from '../../../../../agents/cluster/common/pods.ts';
+import { isPodActive, isPodReady } from '../../../../../agents/cluster/common/pods.ts';
 import type { Pod } from '../../../../../agents/common/kinds.ts';
+import { originalNameOf } from '../../../../../agents/common/stand-ins.ts';
 import { keyOf, parseKey } from '../../../../client/keys.ts';
 import type { Informer } from '../../../../client/types.ts';
-import type { Steps } from '../../../../lib/event-loop/time-budget.ts';
+import { collect, type Steps } from '../../../../lib/event-loop/time-budget.ts';
 import { isConditionTrue } from '../../../../resources/common/conditions.ts';
 import type { Obstacle } from '../../kinds/experiment-record.ts';
 import type { Target } from '../../kinds/injection.ts';
@@ -129,8 +130,12 @@ const isKept = ({ kept }: PodRequest, { metadata }: Pod): boolean => kept.has(me
 function* findCandidates(world: PodWorld, request: PodRequest): Steps<Search> {
   const { selector } = request.selection;
   const search: Search = { candidates: [] };
+  /** The keys of the originals that do not serve, and whose stand-ins are selected too. */
+  const replaced = new Set<string>();
   const consider = (pod: Pod, tier: number) => {
     if (!isPodActive(pod)) return;
+    const original = idleOriginalOf(world, pod);
+    if (original) replaced.add(keyOf(original));
     const { nodeName = '' } = pod.spec;
     const reason = request.refusal(pod);
     if (reason === undefined) search.candidates.push({ key: keyOf(pod), nodeName, tier });
@@ -156,7 +161,15 @@ function* findCandidates(world: PodWorld, request: PodRequest): Steps<Search> {
       consider(pod, isRunning(world, pod) ? TIERS.running : TIERS.other);
     }
   }
-  return search;
+  const stays = ({ key, tier }: Candidate) => tier === TIERS.kept || !replaced.has(key);
+  return { ...search, candidates: yield* collect(search.candidates, stays) };
+}
+
+/** The pod for which `pod` stands in, unless that pod serves. */
+function idleOriginalOf(world: PodWorld, pod: Pod): Pod | undefined {
+  const name = originalNameOf(pod);
+  const original = name ? world.pods.get({ namespace: pod.metadata.namespace, name }) : undefined;
+  return original && !(isRunning(world, original) && isPodReady(original)) ? original : undefined;
 }
 
 function podsIn(
