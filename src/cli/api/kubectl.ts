@@ -41,6 +41,7 @@ export const KUBECTL_MS = 180_000;
 
 const SERVER_ERROR = /Error from server(?: \((\w+)\))?: (.*)/s;
 const INVALID = /^The \w+(?: ".*")? is invalid.*/ms;
+const NO_ANSWER = /was refused|no route to host|host is down|timeout|timed out|deadline exceeded/;
 const UNAUTHORIZED = 'You must be logged in to the server';
 const UNKNOWN_PATH = 'the server could not find the requested resource';
 /** kubectl prints the reason of a Status, but not its code. Any other reason counts as 400. */
@@ -159,9 +160,8 @@ function errorFromOutput(output: string): SkeinError {
 }
 
 /**
- * Returns a remedy for the two cases in which a connection error is not the cluster's fault:
- * kubectl has no cluster configured and falls back to localhost:8080, or it connects through
- * HTTPS_PROXY.
+ * Returns the remedy for a connection error: kubectl has no cluster configured and falls back to
+ * localhost:8080, or the server does not answer, or HTTPS_PROXY is in the way.
  */
 function connectionRemedy(output: string): string | undefined {
   const { KUBECONFIG, HTTPS_PROXY, https_proxy } = process.env;
@@ -170,6 +170,9 @@ function connectionRemedy(output: string): string | undefined {
     const files = KUBECONFIG ? `the file in KUBECONFIG (${KUBECONFIG})` : 'your kubeconfig';
     return `kubectl tries that address if it knows no cluster: check that ${files} exists and has a current context`;
   }
-  if (!HTTPS_PROXY && !https_proxy) return undefined;
-  return "HTTPS_PROXY is set: if that proxy cannot reach the cluster, add the server's address to NO_PROXY";
+  const otherNode = NO_ANSWER.test(output)
+    ? "if that node is down, another node may answer: choose it with --context, put its address into the kubeconfig's server, or run this as root on that node"
+    : undefined;
+  if (!HTTPS_PROXY && !https_proxy) return otherNode;
+  return `HTTPS_PROXY is set: if that proxy cannot reach the cluster, add the server's address to NO_PROXY${otherNode ? `; ${otherNode}` : ''}`;
 }
