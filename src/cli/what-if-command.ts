@@ -41,16 +41,14 @@ export function addWhatIfCommand(program: Command): void {
             body: question,
             deadlineMs: PROBING_DEADLINE_MS,
           });
-      sayVerbatim(
-        flags.output === 'json' ? toJson(forecast) : describeForecast(forecast, isRemote),
-      );
+      sayVerbatim(flags.output === 'json' ? toJson(forecast) : describeForecast(forecast));
       if (forecast.risk !== 'ok') process.exitCode = 1;
     });
 }
 
-function describeForecast({ machines }: Forecast, isFiltered: boolean): string {
+function describeForecast({ machines, isComplete }: Forecast): string {
   const blocks = machines.map((machine) => machineLines(machine).join('\n'));
-  const scope = isFiltered ? ['This covers the workloads that you may get.'] : [];
+  const scope = isComplete ? [] : ['This covers the workloads that you may get.'];
   return [...blocks, ...scope].join('\n\n');
 }
 

@@ -126,7 +126,8 @@ async function namespaceOf(asking: Asking): Promise<string> {
 }
 
 async function listProblems(asking: Asking): Promise<void> {
-  const { down, problems, problemCount, unobserved, settingAdvice } = await askOverview(asking);
+  const { down, problems, problemCount, unobserved, settingAdvice, isComplete } =
+    await askOverview(asking);
   const answer = {
     ...(down && { down }),
     problems,
@@ -134,7 +135,7 @@ async function listProblems(asking: Asking): Promise<void> {
     ...(unobserved && { unobserved }),
     ...(settingAdvice && { settingAdvice }),
   };
-  const found = describeProblems(answer, { isFiltered: asking.isRemote });
+  const found = describeProblems(answer, { isFiltered: asking.isRemote && !isComplete });
   const text = settingAdvice ? `${found}\n\n${describeAdvice(settingAdvice)}` : found;
   sayVerbatim(asking.output === 'json' ? toJson(answer) : text);
   if (down || problemCount > 0 || unobserved?.missedCount) process.exitCode = 1;

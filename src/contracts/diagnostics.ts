@@ -150,6 +150,8 @@ export type Overview = {
   readonly quorum: boolean;
   readonly leader?: string;
   readonly term: number;
+  /** Present if the user may get every object, so that nothing is left out. */
+  readonly isComplete?: true;
   readonly members: readonly Member[];
   /** Omitted if the cluster has no witnesses. */
   readonly witnesses?: readonly Witness[];

@@ -87,6 +87,8 @@ export type MachineForecast = {
 export type Forecast = {
   /** The worst of its machines. */
   readonly risk: Risk;
+  /** Present if the user may get every object, so that nothing is left out. */
+  readonly isComplete?: true;
   /** ISO 8601. */
   readonly time: string;
   /** The worst first. */

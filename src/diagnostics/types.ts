@@ -19,6 +19,9 @@ export type Resource = {
   readonly name?: string;
 };
 
+/** `mayRead` allows it to a user who may get the objects of every kind in every namespace. */
+export const EVERY_OBJECT: ObjectRef = { apiVersion: '*', kind: '*', name: '' };
+
 /** One user's permissions at the time of each call. */
 export type Access = {
   may(verb: string, resource: Resource): boolean;

@@ -37,7 +37,7 @@ function skein(words: readonly string[], more: NodeJS.ProcessEnv = { KUBECONFIG 
 }
 
 await t.test("cli: why asks through KUBECONFIG, in the context's namespace", async (t) => {
-  t.match(await skein(['why']), { code: 0, text: /^No problems found among the objects/ });
+  t.match(await skein(['why']), { code: 0, text: /^No problems found\.\n/ });
   await api.createNamespace('shop');
   const spec = { nodeName: 'gone', containers: [{ name: 'c', image: 'i' }] };
   await api.create('/api/v1/namespaces/shop/pods', { metadata: { name: 'web' }, spec });
@@ -57,7 +57,7 @@ await t.test("cli: why asks through KUBECONFIG, in the context's namespace", asy
 });
 
 await t.test('cli: what-if asks through KUBECONFIG', async (t) => {
-  t.match(await skein(['what-if']), { code: 0, text: /^This covers the workloads that you may/ });
+  t.match(await skein(['what-if']), { code: 0, text: /^\s*$/ });
   t.match(await skein(['what-if', 'x']), { code: 1, text: /there is no machine "x"/ });
 });
 
@@ -88,6 +88,12 @@ await t.test('cli: that outage also fails --check for who may read only nodes', 
   t.match(await skein(['status', '--check'], { KUBECONFIG: file }), {
     code: 1,
     text: /\nWARN +cluster: 1 outage is hidden from your user; see/,
+  });
+  t.match(await skein(['why'], { KUBECONFIG: file }), {
+    text: /^No problems found among the objects that you may get/,
+  });
+  t.match(await skein(['what-if'], { KUBECONFIG: file }), {
+    text: /^This covers the workloads that you may get/,
   });
 });
 

@@ -28,6 +28,7 @@ export function OverviewPage() {
       <Loaded of={live}>
         {({
           down,
+          isComplete,
           problems,
           problemCount,
           workloads,
@@ -41,7 +42,12 @@ export function OverviewPage() {
         }) => (
           <>
             {down && <DownApplications {...down} />}
-            <Problems problems={problems} count={problemCount} unobserved={unobserved} />
+            <Problems
+              problems={problems}
+              count={problemCount}
+              unobserved={unobserved}
+              isComplete={isComplete}
+            />
             {[advice ?? [], settingAdvice ?? []].flat().map(({ cause, remedies }) => (
               <section key={cause} class="card why finding warning" aria-label="Advice">
                 <Cause severity="warning" reason="Advice" cause={cause} />

@@ -17,8 +17,10 @@ export function Problems(props: {
   readonly problems: readonly Problem[];
   readonly count: number;
   readonly unobserved: Unobserved | undefined;
+  readonly isComplete: boolean | undefined;
 }) {
-  const { problems, count, unobserved } = props;
+  const { problems, count, unobserved, isComplete } = props;
+  const readable = isComplete ? '' : ' with the objects that you may read';
   const withoutProblems = unobserved?.missedCount ? 'Unknown' : 'No problems';
   const [showsAll, setShowsAll] = useState(false);
   const shown = showsAll ? problems : problems.slice(0, SHOWN_AT_FIRST);
@@ -29,8 +31,7 @@ export function Problems(props: {
       </h2>
       {count === 0 ? (
         <p class="muted">
-          Nothing is wrong with the objects that {unobserved ? 'could be observed' : 'you may read'}
-          .
+          Nothing is wrong{unobserved ? ' with the objects that could be observed' : readable}.
         </p>
       ) : (
         <ol class="problems">{shown.map(problemItem)}</ol>

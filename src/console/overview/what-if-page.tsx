@@ -22,10 +22,11 @@ export function WhatIfPage() {
   const [node, setNode] = useParam('node');
   // A forecast reads every pod of the cluster, so it is repeated only on request.
   const forecast = useRequest<Forecast>(withQuery('/skein/v1/what-if', { node }));
+  const scope = forecast.data && !forecast.data.isComplete ? ', among those that you may read' : '';
   return (
     <Page
       title="What if a machine dies?"
-      subtitle="The workloads that would have no Ready pod, among those that you may read."
+      subtitle={`The workloads that would have no Ready pod${scope}.`}
       actions={
         <>
           {node && <Button onClick={() => setNode('')}>Show all machines</Button>}

@@ -10,7 +10,7 @@ import type {
 } from '../../contracts/diagnostics.ts';
 import { twoMachinesAdvice } from '../../control/two-machines.ts';
 import type { NodeStatusReport } from '../../control/types.ts';
-import type { ReadAccess } from '../types.ts';
+import { EVERY_OBJECT, type ReadAccess } from '../types.ts';
 import { withVisibleHealth } from '../visible-health.ts';
 import { kubectl, shell } from '../why/common/commands.ts';
 import { refTo } from '../why/common/refs.ts';
@@ -92,6 +92,7 @@ export function composeOverview(state: ClusterState, survey: Survey, access: Rea
     node,
     quorum,
     term,
+    ...(access.mayRead(EVERY_OBJECT) && { isComplete: true }),
     members,
     workloads: survey.workloads,
     ...(quorum && survey.down && { down: survey.down }),

@@ -6,7 +6,7 @@ import type { KindCatalog } from '../../api/discovery/catalog.ts';
 import type { UserInfo } from '../../api/types.ts';
 import type { ObjectRef } from '../../contracts/diagnostics.ts';
 import { type Clock, systemClock } from '../../lib/clock.ts';
-import type { Access, Resource } from '../types.ts';
+import { type Access, EVERY_OBJECT, type Resource } from '../types.ts';
 
 type Collection = Omit<ObjectRef, 'name'>;
 
@@ -38,6 +38,7 @@ export function accessOf(
     inquiry.authorize(attributes(verb, resource)).allowed;
 
   function mayOn(verb: string, { apiVersion, kind, namespace = '' }: Collection, name: string) {
+    if (kind === EVERY_OBJECT.kind) return may(verb, { group: '*', resource: '*' });
     const served = catalog.findByKind(apiVersion, kind);
     if (served === undefined) return false;
     const { group, plural: resource, namespaced } = served;

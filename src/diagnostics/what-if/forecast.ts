@@ -10,6 +10,7 @@ import type { Clock } from '../../lib/clock.ts';
 import { SkeinError } from '../../lib/errors.ts';
 import { runInSharedBudget, type Steps } from '../../lib/event-loop/time-budget.ts';
 import { KeyedMutex } from '../../lib/keyed-mutex.ts';
+import { EVERY_OBJECT } from '../types.ts';
 import { listOf, refOf } from '../why/common/refs.ts';
 import { decideImages } from './decide-images.ts';
 import { byRisk, decideOutage, shortestOfEach } from './decide-outages.ts';
@@ -105,7 +106,8 @@ async function forecastNow(
     machines.push({ ...summarize(machine, outages, quorumLoss), outages: listed });
   }
   const [worst] = machines.sort(byRisk);
-  return { risk: worst?.risk ?? 'ok', time: new Date(nowMs).toISOString(), machines };
+  const scope = mayRead(EVERY_OBJECT) && ({ isComplete: true } as const);
+  return { risk: worst?.risk ?? 'ok', ...scope, time: new Date(nowMs).toISOString(), machines };
 }
 
 /** An index that is read before its informer has built it would be completed in a single turn. */

@@ -126,6 +126,14 @@ await t.test('/skein/v1: the questions of skein why and status need permissions'
   t.equal((await api.ask('/skein/v1/paths?node=x')).body.code, 400);
 });
 
+await t.test('/skein/v1: an answer is complete only for who may get everything', async (t) => {
+  for (const path of [OVERVIEW, '/skein/v1/what-if']) {
+    t.equal((await api.ask(path)).body.isComplete, true, path);
+    const { code, body } = await api.ask(path, { as: fitter });
+    t.same([code, body.isComplete], [200, undefined]);
+  }
+});
+
 await t.test('why: without a quorum a node out of reach is not called ready', async (t) => {
   const status = { conditions: [{ type: 'Ready', status: 'True' }] };
   for (const name of ['a', 'b']) await api.create('/api/v1/nodes', { metadata: { name }, status });
