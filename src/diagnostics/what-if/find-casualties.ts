@@ -9,7 +9,7 @@ import {
 import { isNodeReady } from '../../../agents/common/host-state.ts';
 import { areMostNodesLost } from '../../../agents/common/stand-ins.ts';
 import { endsStep, type Steps } from '../../lib/event-loop/time-budget.ts';
-import { asLost, staysOnMachine } from './observe-departure.ts';
+import { asLost, findFailingJobs, staysOnMachine } from './observe-departure.ts';
 import { Rescheduling } from './rescheduling.ts';
 import { type Census, podOf, type Resident, stoppedBy } from './take-census.ts';
 import { type Casualty, type Fate, type Obstacle, type Replica, staysDown } from './types.ts';
@@ -33,7 +33,9 @@ export function* findCasualties(site: Site, question: Question): Steps<Casualty[
   const casualties: Casualty[] = [];
   for (const [resident, fate] of fates) {
     const { workload, isServing } = resident;
-    const counts = isServing && !fate.isFollower && stopped.has(workload);
+    // A Job that fails is lost together with its pods on the other machines.
+    const failsJob = fate.kind === 'stays-down' && fate.obstacle.reason === 'JobFails';
+    const counts = isServing && !fate.isFollower && (failsJob || stopped.has(workload));
     const pod = counts ? podOf(resident, site) : undefined;
     const casualty = pod && { workload: workload.ref, pod, fate };
     if (casualty && isVisible(casualty)) casualties.push(casualty);
@@ -45,18 +47,20 @@ export function* findCasualties(site: Site, question: Question): Steps<Casualty[
 function* withQuorum(site: Site, machine: string): Steps<Fates> {
   const { snapshot, byNode, lowestPriority } = site.census;
   const [host, residents = []] = [snapshot.node(machine), byNode.get(machine)];
+  const failingJobs = yield* findFailingJobs(residents, site);
   // This spares most machines of a large cluster the simulation.
   const mayPreempt = residents.some(
     ({ info }) => info.priority > lowestPriority && !staysOnMachine(info.pod),
   );
-  if (host === undefined || (!mayPreempt && stoppedBy(new Set(residents)).size === 0))
-    return new Map();
+  const stopsAny = failingJobs.size > 0 || stoppedBy(new Set(residents)).size > 0;
+  if (host === undefined || !(mayPreempt || stopsAny)) return new Map();
   const lost = asLost(host.node);
   const others = snapshot.nodes().flatMap((one) => (one === host ? [] : one.node));
   const all = [lost, ...others];
   const loss = {
     ...site,
     lost,
+    failingJobs,
     survivors: others.filter(isNodeReady),
     isEvictionHeld: new EvictionLimiter().permit(lost, all, 0).kind === 'zone-unhealthy',
     areMostNodesLost: areMostNodesLost(all),

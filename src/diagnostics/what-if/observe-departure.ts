@@ -2,8 +2,6 @@
 
 import { standInWorld } from '../../../agents/cluster/common/stand-in-rule.ts';
 import { claimKeysOf } from '../../../agents/cluster/common/volume-index.ts';
-import { evaluateFailurePolicy } from '../../../agents/cluster/job/count.ts';
-import { earlierFailures } from '../../../agents/cluster/job/job-pod.ts';
 import { Revocations } from '../../../agents/cluster/node-lifecycle/revocations.ts';
 import {
   claimOf,
@@ -12,15 +10,18 @@ import {
   type StorageView,
 } from '../../../agents/cluster/scheduler/storage.ts';
 import { ordinalOf } from '../../../agents/cluster/statefulset/identity.ts';
-import type { Job, Node, Pod, Taint } from '../../../agents/common/kinds.ts';
+import type { Node, Pod, Taint } from '../../../agents/common/kinds.ts';
 import { controllerOf, isControlledBy } from '../../../agents/common/owners.ts';
 import { isForOneNode, mustEndFirst } from '../../../agents/common/single-writer.ts';
 import { whyNoStandIn } from '../../../agents/common/stand-ins.ts';
 import { TAINT_UNREACHABLE, toleratedSeconds } from '../../../agents/common/taints.ts';
 import { failOverWaitMs } from '../../../agents/common/volume-fail-over.ts';
 import { reaches } from '../../../agents/common/volume-matching.ts';
+import { collect, type Steps } from '../../lib/event-loop/time-budget.ts';
 import { leaseOf, leasePatch } from '../../resources/core/pod/fencing-lease.ts';
+import { failsJob, hasNamedNode } from '../why/common/successors.ts';
 import type { DepartureFacts } from './decide-departure.ts';
+import { podOf, type Resident } from './take-census.ts';
 import type { Obstacle, Replica } from './types.ts';
 
 /** The cluster just after one machine is declared lost. */
@@ -32,13 +33,13 @@ export type Loss = Replica & {
   readonly survivors: readonly Node[];
   readonly isEvictionHeld: boolean;
   readonly areMostNodesLost: boolean;
+  /** The uids of the Jobs that the loss fails. */
+  readonly failingJobs: ReadonlySet<string>;
 };
 
 const EVICTING: Taint = { key: TAINT_UNREACHABLE, effect: 'NoExecute' };
 const BARRING: Taint = { key: TAINT_UNREACHABLE, effect: 'NoSchedule' };
 const SILENT = { type: 'Ready', status: 'Unknown', reason: 'NodeStatusUnknown' };
-const DISRUPTED = { type: 'DisruptionTarget', status: 'True' };
-const KINDS_WITH_TEMPLATE = ['ReplicaSet', 'StatefulSet', 'Job', 'ReplicationController'] as const;
 
 /** The Node with the condition and the taint of a machine that has stopped answering. */
 export function asLost(node: Node): Node {
@@ -87,26 +88,24 @@ export function* predecessorsOf(pod: Pod, { client }: Replica): Generator<string
 }
 
 /** Why no controller would create a pod for another node in place of this one. */
-export function ownerObstacle(pod: Pod, { client }: Replica): Obstacle | undefined {
+export function ownerObstacle(pod: Pod, loss: Loss): Obstacle | undefined {
   const owner = controllerOf(pod);
   if (owner === undefined) return { reason: 'NoController' };
-  if (staysOnMachine(pod)) return { reason: 'BoundToMachine' };
-  const key = { namespace: pod.metadata.namespace ?? '', name: owner.name };
-  const kind = KINDS_WITH_TEMPLATE.find((one) => one === owner.kind);
-  const template = kind && client.informer(kind).get(key)?.spec.template;
-  if (template?.spec.nodeName) return { reason: 'BoundToMachine' };
-  const job = kind === 'Job' ? client.informer('Job').get(key) : undefined;
-  return job && isLastTry(job, pod) ? { reason: 'JobFails' } : undefined;
+  if (staysOnMachine(pod) || hasNamedNode(pod, loss)) return { reason: 'BoundToMachine' };
+  return loss.failingJobs.has(owner.uid) ? { reason: 'JobFails' } : undefined;
 }
 
-/** True if the eviction of the pod fails its Job, or the pod's index. */
-function isLastTry(job: Job, pod: Pod): boolean {
-  const conditions = [DISRUPTED, ...(pod.status?.conditions ?? [])];
-  const { kind } = evaluateFailurePolicy(job, { ...pod, status: { ...pod.status, conditions } });
-  if (kind !== 'Count') return kind !== 'Ignore';
-  const { backoffLimit = Infinity, backoffLimitPerIndex = Infinity } = job.spec;
-  const failed = job.status?.failed ?? 0;
-  return failed >= backoffLimit || earlierFailures(pod).counted >= backoffLimitPerIndex;
+/** The uids of the Jobs that fail when the pods of a dead machine are evicted together. */
+export function* findFailingJobs(
+  residents: readonly Resident[],
+  replica: Replica,
+): Steps<Set<string>> {
+  const evicted = residents
+    .filter(({ isActive, info }) => isActive && controllerOf(info.pod)?.kind === 'Job')
+    .flatMap((resident) => podOf(resident, replica) ?? [])
+    .filter((pod) => toleratedSeconds(pod, EVICTING, 0) !== undefined);
+  const failing = yield* collect(evicted, (pod) => failsJob(pod, evicted, replica));
+  return new Set(failing.map((pod) => controllerOf(pod)?.uid ?? ''));
 }
 
 /** The first claim whose data no surviving node has. */

@@ -15,6 +15,7 @@ import type { Steps } from '../../lib/event-loop/time-budget.ts';
 import { seededRandom } from '../../lib/random.ts';
 import { chargeQuota } from '../../resources/core/quota/charge.ts';
 import type { ResourceQuota } from '../../resources/generated/kinds.ts';
+import { failsJob } from '../why/common/successors.ts';
 import { type Departure, decideDeparture } from './decide-departure.ts';
 import { type Loss, observeDeparture, ownerObstacle, predecessorsOf } from './observe-departure.ts';
 import { type Census, podOf, type Resident } from './take-census.ts';
@@ -182,7 +183,7 @@ export class Rescheduling {
     if (resident) this.#deletions.set(resident, nowMs);
     const pod = resident?.isActive ? podOf(resident, this.#loss) : undefined;
     if (resident && pod) {
-      const isReplaced = ownerObstacle(pod, this.#loss) === undefined;
+      const isReplaced = !ownerObstacle(pod, this.#loss) && !failsJob(pod, [pod], this.#loss);
       const obstacle = { reason: 'NoRoom', message: '', isPreempted: true } as const;
       this.#depart(
         resident,

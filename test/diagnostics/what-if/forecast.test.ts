@@ -64,6 +64,13 @@ const podsOf = ({ cluster }: Scene, app: string): Pod[] =>
 
 const running = (shape?: Shape) => (scene: Scene) => run(scene, 'web', shape);
 
+/** A Job with two pods. */
+async function runParallel(scene: Scene, name: string, backoffLimit: number, more = {}) {
+  const spec = { parallelism: 2, backoffLimit };
+  await run(scene, name, { kind: 'Job', spec, pod: { restartPolicy: 'Never', ...more } });
+  await scene.settle(() => podsOf(scene, name).filter(isPodReady).length === 2);
+}
+
 async function runLeased(scene: Scene, shape: Shape = {}): Promise<void> {
   await run(scene, 'db', { kind: 'StatefulSet', annotations: LEASE, ...shape });
   const lease = { state: 'Armed', seconds: 30, instance: nodeInstance(node('a')) } as const;
@@ -290,6 +297,23 @@ const SITUATIONS: Readonly<Record<string, Situation>> = {
       }
     },
     outages: ['counts JobFails', 'fails JobFails', 'ignores Toleration 305 b'],
+  },
+  "the failures of a Job's parallel pods add up": {
+    async onA(scene) {
+      await runParallel(scene, 'over', 1);
+      await runParallel(scene, 'within', 2);
+    },
+    outages: ['over JobFails', 'within Toleration 305 b'],
+  },
+  'a Job that fails loses its pods on other machines too': {
+    onA: async () => {},
+    async later(scene) {
+      await runParallel(scene, 'over', 0, near('podAntiAffinity', 'over', HOST));
+      await runParallel(scene, 'within', 1, near('podAntiAffinity', 'within', HOST));
+      const loyal = { ...near('podAntiAffinity', 'loyal', HOST), ...tolerating() };
+      await runParallel(scene, 'loyal', 0, loyal);
+    },
+    outages: ['over JobFails'],
   },
   'a CSI volume for one node needs a fencing lease': {
     onA: onVolume({ csi: { driver: 'san.example.com', volumeHandle: '1' } }),
