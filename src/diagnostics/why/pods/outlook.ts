@@ -3,6 +3,7 @@
  * the controllers to objects that the user may be unable to get, so it quotes none of those.
  */
 
+import { podsOn } from '../../../../agents/cluster/common/pod-index.ts';
 import { isPodReady } from '../../../../agents/cluster/common/pods.ts';
 import { standInWorld } from '../../../../agents/cluster/common/stand-in-rule.ts';
 import { decideEviction } from '../../../../agents/cluster/node-lifecycle/decide-node-lifecycle.ts';
@@ -26,6 +27,7 @@ import type { World } from '../common/explainer.ts';
 import { lookUp, oncePerWorld } from '../common/lookups.ts';
 import { refOf } from '../common/refs.ts';
 import { standInOf } from '../common/stand-ins.ts';
+import { failsJob, hasNamedNode } from '../common/successors.ts';
 import { type Outlook, type Stranded, volumeOutlook } from './volume-outlook.ts';
 
 /** Undefined where the pod's kind makes the reason plain. */
@@ -73,12 +75,7 @@ function tiedOutlook({ pod, node, world }: Stranded): Outlook | undefined {
   if (owner === undefined) return tied('NoController', 'it has no controller');
   if (owner.kind === 'Node') return tied('TiedToNode', 'it is a static pod');
   if (owner.kind === 'DaemonSet') return tied('TiedToNode', 'it belongs to a DaemonSet');
-  const { namespace } = pod.metadata;
-  const isNamed =
-    (owner.kind === 'ReplicaSet' || owner.kind === 'StatefulSet') &&
-    !!world.client.informer(owner.kind).get({ namespace, name: owner.name })?.spec.template?.spec
-      ?.nodeName;
-  if (isNamed) return tied('TiedToNode', 'its template has a nodeName');
+  if (hasNamedNode(pod, world)) return tied('TiedToNode', 'its template has a nodeName');
   const others = nodesOf(world).filter(({ metadata }) => metadata.name !== node.metadata.name);
   if (others.length === 0) return tied('TiedToNode', 'the cluster has no other node');
   return others.some((other) => admitsNode(pod.spec, other))
@@ -150,6 +147,8 @@ function tolerationOutlook({ pod, node, world }: Stranded): Outlook {
     const text = 'it is not replaced, because it tolerates a failed node for ever';
     return { reason: 'ToleratesForEver', text, remedies };
   }
+  if (failsJob(pod, podsOn(world.client.informer('Pod'), node.metadata.name), world))
+    return { reason: 'JobFails', text: 'it is not replaced, because its eviction fails its Job' };
   return {
     reason: 'WaitsForToleration',
     text: 'it is replaced when its toleration ends',

@@ -63,7 +63,7 @@ async function withLocalVolume(scene: Scene): Promise<void> {
 
 /** Runs what `setUp` creates on node b. Pods that start later do not become ready. */
 async function running(test: Test, setUp: Case['setUp']): Promise<Scene> {
-  const controllers = ['statefulset', 'persistent-volumes'];
+  const controllers = ['statefulset', 'job', 'persistent-volumes'];
   const scene = await Scene.start(test, { controllers, nodes: ['a', 'b', 'c'] });
   const cordon = async (unschedulable: boolean) => {
     for (const name of ['a', 'c']) await patch(scene, 'Node', name, { spec: { unschedulable } });
@@ -221,6 +221,31 @@ t.test('why: the applications that are down come before the node and its claims'
   const text = describeProblems(answer, { isFiltered: false });
   t.match(text, /^StatefulSet default\/db is down.*Node b is down.*Affects StatefulSet/s);
 });
+
+for (const [name, spec, pod, cause] of [
+  [
+    'at its limit',
+    { backoffLimit: 0 },
+    {},
+    /it is not replaced, because its eviction fails its Job$/,
+  ],
+  [
+    'with a nodeName',
+    {},
+    { nodeName: 'b' },
+    /it is not replaced, because its template has a nodeName/,
+  ],
+  ['with further tries', {}, {}, /it is replaced when its toleration ends/],
+] as const) {
+  t.test(`why: in an outage, the pod of a Job ${name}`, async (t) => {
+    const template = { spec: podSpec({}, { restartPolicy: 'Never', ...pod }) };
+    const scene = await running(t, (scene) =>
+      create(scene, 'Job', 'once', { spec: { ...spec, template } }),
+    );
+    await lose(scene);
+    t.match(scene.explain(refOf(podOn(scene, 'b')))?.cause, cause);
+  });
+}
 
 t.test('why: a workload names the end of a toleration by a time that stays the same', async (t) => {
   const scene = await running(t, recreating);
