@@ -29,6 +29,8 @@ type Fates = ReadonlyMap<Resident, Fate>;
 export function* findCasualties(site: Site, question: Question): Steps<Casualty[]> {
   const { name, keepsQuorum, isVisible } = question;
   const fates = yield* (keepsQuorum ? withQuorum : withoutQuorum)(site, name);
+  // A machine that needs no simulation has no other step, and a cluster may have thousands.
+  yield;
   const stopped = stoppedBy(new Set(fates.keys()));
   const casualties: Casualty[] = [];
   for (const [resident, fate] of fates) {

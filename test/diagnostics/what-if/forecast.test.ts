@@ -428,3 +428,17 @@ t.test("what-if: one machine's loss leaves no trace in the next one's forecast",
     message: 'there is no machine "x"; the cluster has a, b, c and 1 more',
   });
 });
+
+t.test('what-if: machines that need no simulation do not all share one turn', async (t) => {
+  const scene = await Scene.start(t, { nodes: [...'abcdefgh'] });
+  const events: string[] = [];
+  const linkOf = () => {
+    // Stands for the work on the many machines of a large cluster.
+    for (const endMs = performance.now() + 5; performance.now() < endMs; );
+    events.push('machine');
+    setImmediate(() => events.push('turn'));
+    return { isMetered: false };
+  };
+  await askForecast(scene.client, { linkOf });
+  t.match(events.join(' '), /turn machine/);
+});

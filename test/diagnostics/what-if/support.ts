@@ -9,7 +9,7 @@ import {
 import { systemClock } from '../../../src/lib/clock.ts';
 
 export type Asking = Partial<
-  ForecastQuestion & Pick<ForecastSources, 'replacement' | 'imageOffers'>
+  ForecastQuestion & Pick<ForecastSources, 'replacement' | 'imageOffers' | 'linkOf'>
 > & {
   /** Those of the voters a, b and c that are away. Default: none. */
   readonly away?: readonly string[];
@@ -29,7 +29,7 @@ export function askForecast(client: ForecastSources['client'], asking: Asking): 
       clock: systemClock,
       replacement: asking.replacement ?? { defaultTolerationSeconds: 300, standIns: true },
       status: () => ({ peer: 'a', role: 'leader', members }) as never,
-      linkOf: () => ({ isMetered: false }),
+      linkOf: asking.linkOf ?? (() => ({ isMetered: false })),
       imageOffers: asking.imageOffers ?? (async () => EVERYWHERE),
     },
     { mayRead: () => true, signal: new AbortController().signal, ...asking },
