@@ -59,7 +59,7 @@ export class Revocations {
 }
 
 /** False for terminated pods, those that tolerate the taint for ever, and a machine known to be off. */
-function isEvictedByLease(pod: Pod, taints: readonly Taint[]): boolean {
+export function isEvictedByLease(pod: Pod, taints: readonly Taint[]): boolean {
   const has = (wanted: string) => taints.some(({ key }) => key === wanted);
   // Any unreachable taint is enough. The node kills the pod in any case, so the eviction does not
   // wait for the rate-limited NoExecute taint.

@@ -7,6 +7,7 @@ import { podsOn } from '../../../../agents/cluster/common/pod-index.ts';
 import { isPodReady } from '../../../../agents/cluster/common/pods.ts';
 import { standInWorld } from '../../../../agents/cluster/common/stand-in-rule.ts';
 import { decideEviction } from '../../../../agents/cluster/node-lifecycle/decide-node-lifecycle.ts';
+import { isEvictedByLease } from '../../../../agents/cluster/node-lifecycle/revocations.ts';
 import { admitsNode } from '../../../../agents/common/node-selectors.ts';
 import { controllerOf } from '../../../../agents/common/owners.ts';
 import { mustEndFirst } from '../../../../agents/common/single-writer.ts';
@@ -92,7 +93,7 @@ function controllerOutlook(of: Stranded): Outlook {
   const isSilent = findCondition(node, 'Ready')?.status === 'Unknown';
   const isOff = node.spec.taints?.some(({ key }) => key === TAINT_OUT_OF_SERVICE);
   const lease = leaseOf(pod);
-  if (isSilent && !isOff && lease?.instance === nodeInstance(node)) {
+  if (lease?.instance === nodeInstance(node) && isEvictedByLease(pod, node.spec.taints ?? [])) {
     const text = `it is replaced when its fencing lease of ${lease.seconds} s has expired`;
     return { reason: 'WaitsForLease', text };
   }

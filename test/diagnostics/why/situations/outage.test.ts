@@ -7,7 +7,12 @@ import { refOf, titleOf } from '../../../../src/diagnostics/why/common/refs.ts';
 import { findProblems } from '../../../../src/diagnostics/why/problems.ts';
 import { atOnce } from '../../../../src/lib/event-loop/time-budget.ts';
 import { isoSeconds } from '../../../../src/lib/iso-seconds.ts';
-import type { Pod, PodSpec } from '../../../../src/resources/generated/kinds.ts';
+import {
+  LEASE_ANNOTATION,
+  leasePatch,
+  nodeInstance,
+} from '../../../../src/resources/core/pod/fencing-lease.ts';
+import type { Node, Pod, PodSpec } from '../../../../src/resources/generated/kinds.ts';
 import { pod } from '../../../agents/cluster/support.ts';
 import { behind, createVolume, inSync, setCopies } from '../../../support/stored-volumes.ts';
 import { inDefault, Scene } from './harness.ts';
@@ -95,6 +100,25 @@ async function lose(scene: Scene, names = ['b'], effects = ['NoSchedule', 'NoExe
   await scene.cluster.pass(200);
 }
 
+/** A StatefulSet whose pod has an armed fencing lease when b is lost. */
+function leased(spec: Partial<PodSpec> = {}): Pick<Case, 'setUp' | 'fail'> {
+  const { selector, template } = templated('db', podSpec({}, spec));
+  const metadata = { ...template.metadata, annotations: { [LEASE_ANNOTATION]: '30' } };
+  return {
+    setUp: (scene) =>
+      create(scene, 'StatefulSet', 'db', {
+        spec: { serviceName: 'db', selector, template: { ...template, metadata } },
+      }),
+    async fail(scene) {
+      await lose(scene);
+      const instance = nodeInstance(scene.client.informer('Node').get({ name: 'b' }) as Node);
+      const one = podOn(scene, 'b');
+      const armed = leasePatch(one, { state: 'Armed', seconds: 30, instance }, 0);
+      await scene.client.patch('Pod', one.metadata, armed, { subresource: 'status' });
+    },
+  };
+}
+
 const CASES: Record<string, Case> = {
   'a stand-in starts': {
     setUp: (scene) => deploy(scene, podSpec()),
@@ -167,6 +191,16 @@ const CASES: Record<string, Case> = {
     reason: 'WaitsForConfirmation',
     cause: /^StatefulSet default\/db is down: .* until you confirm that the machine is off/,
     command: /^kubectl taint node\/b \S+out-of-service=nodeshutdown:NoExecute$/,
+  },
+  'a fencing lease runs': {
+    ...leased(),
+    reason: 'WaitsForLease',
+    cause: /when its fencing lease of 30 s has expired$/,
+  },
+  'a fencing lease does not end an endless toleration': {
+    ...leased(tolerating({})),
+    reason: 'WaitsForConfirmation',
+    cause: /until you confirm that the machine is off/,
   },
   'a volume is on that node only': {
     setUp: withLocalVolume,
