@@ -40,16 +40,17 @@ export function* volumeOutlook(of: Stranded): Steps<Outlook | undefined> {
   let isHeld = false;
   for (const name of claimsOf(pod)) {
     const claim = world.client.informer('PersistentVolumeClaim').get({ namespace, name });
-    // A claim that the pod controls is ephemeral, so its replacement gets a new volume.
-    if (!claim || controllerOf(claim)?.uid === uid) continue;
+    if (!claim) continue;
     const volumeName = claim.spec.volumeName ?? '';
     const volume = world.client.informer('PersistentVolume').get({ name: volumeName });
     const replicated = volume && replicatedNameOf(volume);
-    if (replicated === undefined) {
+    if (replicated !== undefined && hasOtherCopy(replicated, of)) moving.push(name);
+    // A claim that the pod controls is ephemeral, so its replacement gets a new volume.
+    else if (controllerOf(claim)?.uid === uid) continue;
+    else if (replicated === undefined) {
       if (volume && isOnlyOnNode(volume, of)) return localOutlook(name);
       isHeld ||= isForOneNode(claim);
-    } else if (hasOtherCopy(replicated, of)) moving.push(name);
-    else {
+    } else {
       const root = yield* explainCopies(replicated, '', world);
       const text = `it is not replaced, because claim ${name} has no usable copy on a ready node`;
       return { reason: 'VolumeUnavailable', text, remedies: root?.remedies ?? [] };

@@ -212,6 +212,17 @@ const CASES: Record<string, Case> = {
     reason: 'VolumeFailsOver',
     cause: /claim data has failed over to its other copy, which begins at the latest in (9|10) s$/,
   },
+  'an ephemeral volume fails over': {
+    setUp: replicated([inSync('a'), inSync('b')]),
+    async fail(scene) {
+      const { name, uid } = podOn(scene, 'b').metadata;
+      const ownerReferences = [{ apiVersion: 'v1', kind: 'Pod', name, uid, controller: true }];
+      await patch(scene, 'PersistentVolumeClaim', 'data', { metadata: { ownerReferences } });
+      await lose(scene);
+    },
+    reason: 'VolumeFailsOver',
+    cause: /claim data has failed over to its other copy/,
+  },
   "a volume waits for the pod's own toleration": {
     setUp: replicated([inSync('a'), inSync('b')], tolerating({ tolerationSeconds: 60 })),
     reason: 'WaitsForToleration',
