@@ -8,8 +8,7 @@ import { testdir } from '../support/testdir.ts';
 
 const folder = testdir(t, { kubectl: '#!/bin/sh\necho "$1" >&2\nexit 1\n' });
 chmodSync(`${folder}/kubectl`, 0o755);
-process.env['PATH'] = folder;
-for (const name of ['HTTPS_PROXY', 'https_proxy']) delete process.env[name];
+t.intercept(process, 'env', { value: { PATH: folder } });
 
 const errorFor = (output: string): Promise<string> => askKubectl({}, output).catch(messageOf);
 const UNABLE = 'Unable to connect to the server:';
