@@ -8,7 +8,11 @@ import { testdir } from '../support/testdir.ts';
 
 const folder = testdir(t, { kubectl: '#!/bin/sh\necho "$1" >&2\nexit 1\n' });
 chmodSync(`${folder}/kubectl`, 0o755);
-t.intercept(process, 'env', { value: { PATH: folder } });
+const { PATH } = process.env;
+process.env['PATH'] = folder;
+t.teardown(() => {
+  process.env['PATH'] = PATH;
+});
 
 const errorFor = (output: string): Promise<string> => askKubectl({}, output).catch(messageOf);
 const UNABLE = 'Unable to connect to the server:';
