@@ -1,6 +1,6 @@
 /**
- * A FIFO semaphore. A slot that is held too long is released while
- * its holder continues, so that one hung call does not delay the others.
+ * A FIFO semaphore. A slot that is held too long is released while its holder continues, so that one
+ * hung call does not delay the others. The option `isKept` can put that release off.
  */
 
 import { abortError } from './async.ts';

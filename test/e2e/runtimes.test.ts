@@ -14,7 +14,7 @@ const HOST = 'node1';
 /** Says that it is crun, and starts nothing. */
 const BROKEN = '/var/broken';
 const BROKEN_CRUN = `#!/bin/sh
-[ "$1" != --version ] || exec echo crun version 1.99
+[ "$2" != --version ] || exec echo crun version 1.99
 echo 'out of order' >&2; exit 1`;
 
 const dockerds = { [HOST]: `${DEBIAN_TESTING}/dockerd` };

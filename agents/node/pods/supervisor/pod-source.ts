@@ -27,7 +27,7 @@ export type SupervisorMessage =
   | { readonly kind: 'relist'; readonly reconnected?: boolean }
   /** A node has turned Ready=False, or impaired. */
   | { readonly kind: 'node-failed' }
-  /** This node was out of service, and no longer is. */
+  /** This node was lost or out of service, and no longer is. */
   | { readonly kind: 'back-in-service' }
   | { readonly kind: 'listed'; readonly containers: readonly ContainerSummary[] }
   | { readonly kind: 'list-failed'; readonly message: string }
